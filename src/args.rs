@@ -7,6 +7,7 @@ mod capacity;
 mod help_examples;
 mod review;
 mod study;
+mod suite;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -15,11 +16,13 @@ pub(crate) use capacity::{CapacityArgs, Lost};
 use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use gameday_syntax::composition::Combination;
 pub(crate) use review::{ReviewArgs, ReviewFormat};
 use sim_core::{Ratio, SimDuration};
 pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, SweepGate, TuneArgs,
 };
+pub(crate) use suite::{FmtArgs, LspArgs, TestArgs};
 
 /// A deterministic discrete-event simulator for capacity planning and chaos engineering
 #[derive(Debug, Parser)]
@@ -71,6 +74,9 @@ pub(crate) enum CliCommand {
     /// Simulate a scenario, print a summary and write a results folder
     #[command(after_help = help_examples::RUN)]
     Run(RunArgs),
+    /// Run every scenario under the paths, in each environment and experiment, and fail unless all pass
+    #[command(after_help = help_examples::TEST)]
+    Test(TestArgs),
     /// Run a scenario interactively in the browser: inject faults, rewind and compare outcomes
     Play(PlayArgs),
     /// Run a parameter sweep and rank the configurations, with confidence intervals
@@ -100,6 +106,10 @@ pub(crate) enum CliCommand {
     Check(CheckArgs),
     /// Print a scenario with its defaults, units and overrides resolved
     Explain(ExplainArgs),
+    /// Format scenario and study files, keeping their comments and line breaks
+    Fmt(FmtArgs),
+    /// Serve diagnostics, completion and documentation to an editor (Language Server Protocol)
+    Lsp(LspArgs),
     /// List the available scenarios and strategies, or show the fields of one
     List(ListArgs),
     /// Compare the metrics of scenarios with their stored snapshots
@@ -281,7 +291,7 @@ impl RunArgs {
                 format!("monitoring.rules=[{}]", files.join(", "))
             }),
         ];
-        self.overrides.set.iter().cloned().chain(own.into_iter().flatten()).collect()
+        self.overrides.all().into_iter().chain(own.into_iter().flatten()).collect()
     }
 }
 
@@ -289,7 +299,42 @@ impl RunArgs {
 pub(crate) struct Overrides {
     /// Override a scenario field, such as services.shop.replicas=20; repeatable
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
-    pub(crate) set: Vec<String>,
+    set: Vec<String>,
+    #[command(flatten)]
+    pub(crate) selection: Selection,
+}
+
+impl Overrides {
+    /// The selection and the other overrides, as values of `--set`.
+    pub(crate) fn all(&self) -> Vec<String> {
+        [self.selection.overrides(), self.set.clone()].concat()
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Selection {
+    /// Use this entry of the scenario's `environments`
+    #[arg(help_heading = RUNS, long, value_name = "NAME")]
+    pub(crate) env: Option<String>,
+    /// Use this entry of the scenario's `experiments`
+    #[arg(help_heading = RUNS, long, value_name = "NAME")]
+    pub(crate) experiment: Option<String>,
+}
+
+impl Selection {
+    pub(crate) fn combination(&self) -> Combination {
+        Combination { environment: self.env.clone(), experiment: self.experiment.clone() }
+    }
+
+    pub(crate) fn overrides(&self) -> Vec<String> {
+        self.combination().overrides()
+    }
+
+    /// The name of the scenario `file` without its extension, followed by the selected names: `shop-staging-zone`.
+    pub(crate) fn stem(&self, file: &str) -> String {
+        let stem = std::path::Path::new(file).file_stem().unwrap_or_default().to_string_lossy();
+        Vec::from_iter([&*stem].into_iter().chain(self.combination().names())).join("-")
+    }
 }
 
 #[derive(Debug, Args)]
@@ -333,6 +378,8 @@ pub(crate) struct SnapshotArgs {
     /// Scenario files; the snapshot of shop.ron is snapshots/shop.snap in the same folder
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<String>,
+    #[command(flatten)]
+    pub(crate) selection: Selection,
     /// Write the current metrics to the snapshots
     #[arg(long)]
     pub(crate) update: bool,

@@ -45,6 +45,9 @@ pub fn main(registry: Registry) -> ExitCode {
 fn dispatch(subcommand: &CliCommand, console: &Console) -> anyhow::Result<Exit> {
     match subcommand {
         CliCommand::Run(args) => commands::run::run(args, console),
+        CliCommand::Test(args) => commands::test::test(args, console),
+        CliCommand::Fmt(args) => commands::fmt::fmt(args, console),
+        CliCommand::Lsp(_) => gameday_editor::serve().map(|()| Exit::Pass).map_err(anyhow::Error::from),
         CliCommand::Play(args) => commands::play::play(args, console),
         CliCommand::Sweep(args) => commands::sweep::sweep(args, console),
         CliCommand::Merge(args) => commands::merge::merge(args, console),

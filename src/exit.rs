@@ -13,7 +13,8 @@ pub(crate) enum Exit {
     Failure = 1,
     /// A scenario or study is invalid.
     Invalid = 3,
-    /// A comparison or a review found a regression, or a metric differs from its snapshot by more than is allowed.
+    /// A comparison or a review found a regression, a result differs from its snapshot by more than is allowed, or a
+    /// file is not formatted.
     Regression = 4,
     /// A check failed, a search found a violated goal, a load is above the capacity, a task is not solved, a
     /// durability target is missed, or a strict import left something out.

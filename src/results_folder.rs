@@ -1,4 +1,4 @@
-//! Writes the results folder of a run, study, search, capacity plan or review. See docs/reference/output.md.
+//! Writes the results folder of a run, study, search, capacity plan, review or test suite. See docs/reference/output.md.
 //!
 //! Results are written to a temporary folder and moved into place in one step, so a crash never leaves a partial set.
 //! A folder is replaced only if it has a gameday manifest, and then only the files that the manifest lists. Files that
@@ -32,6 +32,7 @@ pub(crate) enum Kind {
     Search,
     Capacity,
     Review,
+    Tests,
 }
 
 impl Kind {
@@ -42,6 +43,7 @@ impl Kind {
             Kind::Search => "search",
             Kind::Capacity => "capacity plan",
             Kind::Review => "review",
+            Kind::Tests => "test suite",
         }
     }
 }
@@ -243,11 +245,13 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
         Some(manifest) if manifest.get("search").is_some() => Some(Kind::Search),
         Some(manifest) if manifest.get("capacity").is_some() => Some(Kind::Capacity),
         Some(manifest) if manifest.get("review").is_some() => Some(Kind::Review),
+        Some(manifest) if manifest.get("tests").is_some() => Some(Kind::Tests),
         Some(manifest) if manifest.get("study").is_none() => Some(Kind::Run),
         Some(_) => Some(Kind::Study),
         None if legacy_sweep::plan(place).is_some() => Some(Kind::Study),
         None if plan(place).is_some_and(|plan| plan.get("capacity").is_some()) => Some(Kind::Capacity),
         None if plan(place).is_some_and(|plan| plan.get("review").is_some()) => Some(Kind::Review),
+        None if plan(place).is_some_and(|plan| plan.get("tests").is_some()) => Some(Kind::Tests),
         None => plan(place).map(|plan| if plan.get("search").is_some() { Kind::Search } else { Kind::Study }),
     }
 }

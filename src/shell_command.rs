@@ -6,8 +6,9 @@
 use std::path::{Path, PathBuf};
 
 /// Options that take a value and do not affect results.
-const WITH_VALUE: [&str; 10] = [
+const WITH_VALUE: [&str; 11] = [
     "--out",
+    "--save",
     "--threads",
     "--shard",
     "--format",
@@ -60,7 +61,15 @@ fn reproducing_command(arguments: impl Iterator<Item = String>, files: &[String]
 
 /// The command that runs `subcommand` on the scenario `file`, with each of `overrides` as a `--set` option.
 pub(crate) fn suggested(subcommand: &str, file: impl AsRef<Path>, overrides: &[String]) -> String {
-    let sets: String = overrides.iter().map(|set| format!(" --set {}", quoted(set))).collect();
+    let option = |set: &String| {
+        let selected = |field: &str| set.strip_prefix(field)?.strip_prefix("=\"")?.strip_suffix('"');
+        match (selected("environment"), selected("experiment")) {
+            (Some(name), _) => format!(" --env {}", quoted(name)),
+            (_, Some(name)) => format!(" --experiment {}", quoted(name)),
+            _ => format!(" --set {}", quoted(set)),
+        }
+    };
+    let sets: String = overrides.iter().map(option).collect();
     format!("gameday {subcommand} {}{sets}", quoted_path(file.as_ref()))
 }
 

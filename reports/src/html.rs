@@ -17,6 +17,7 @@ mod health;
 mod page_layout;
 mod scorecard;
 mod study;
+mod suite;
 mod table;
 
 use std::fmt::Write as _;
@@ -27,6 +28,8 @@ use sim_core::results::Results;
 pub use study::{study, study_with_findings};
 
 pub use self::capacity::capacity;
+#[doc(hidden)]
+pub use self::suite::suite;
 use crate::metrics_by_subject::subject_ranking::{Ranking, Role};
 use crate::metrics_by_subject::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;

@@ -81,6 +81,8 @@ mod release_lookup;
 pub mod review;
 pub mod snapshot;
 mod study_text;
+#[doc(hidden)]
+pub mod suite;
 mod summary;
 pub mod terminal;
 pub mod trace;

@@ -119,7 +119,7 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
 
 /// `text` on one line, with Markdown and HTML syntax escaped. `@team` becomes a code span, so that GitHub does not
 /// notify that team.
-fn plain(text: &str) -> String {
+pub(crate) fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let text = format::printable(text);
     let mut letters = text.chars().peekable();

@@ -46,6 +46,9 @@ pub(crate) struct CapacityArgs {
     /// Folder for completed runs and results; an interrupted command resumes from it [default: results/NAME-capacity]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// With --for: write the sizes and their load to a new file that extends the scenario
+    #[arg(help_heading = RESULTS, long, value_name = "FILE", requires = "for")]
+    pub(crate) save: Option<PathBuf>,
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,

@@ -12,6 +12,12 @@ Examples:
   gameday run balancers --reps 20 --set services.web.balancer=LeastConnections
   gameday run slack-2021 --task";
 
+pub(super) const TEST: &str = "\
+Examples:
+  gameday test
+  gameday test scenarios/ --env staging --filter zone
+  gameday test --update";
+
 pub(super) const SWEEP: &str = "\
 Examples:
   gameday sweep balancers --param services.web.workers=4,6,8 --goal 'min latency.p99'

@@ -8,7 +8,7 @@ use clap::Args;
 use gameday_experiments::study::{Design, Share, WarmUp};
 use sim_core::{Ratio, SimDuration};
 
-use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
+use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, Selection, WORK, threads};
 
 const GOALS: &str = "Metrics and goals";
 pub(super) const STATISTICS: &str = "Statistics";
@@ -124,7 +124,9 @@ pub(crate) struct CompareArgs {
     pub(crate) set: Vec<String>,
     /// Override a field in every scenario and variant, such as duration=1min
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
-    pub(crate) common: Vec<String>,
+    common: Vec<String>,
+    #[command(flatten)]
+    selection: Selection,
     /// Exit with code 4 if a check starts to fail, if there is new harm, or if harm or a metric is significantly worse
     /// than in the baseline by at least this percentage
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
@@ -166,6 +168,9 @@ pub(crate) struct AdviseArgs {
     /// Folder for completed runs and results; an interrupted command resumes from it [default: none]
     #[arg(long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// Write the best change to a new file that extends the scenario
+    #[arg(help_heading = RESULTS, long, value_name = "FILE")]
+    pub(crate) save: Option<PathBuf>,
     /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
@@ -210,6 +215,9 @@ pub(crate) struct SearchArgs {
     /// Folder for findings; the next search tries them first [default: results/NAME-search]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
+    /// Write the finding to a new file that extends the scenario
+    #[arg(help_heading = RESULTS, long, value_name = "FILE")]
+    pub(crate) save: Option<PathBuf>,
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
@@ -347,4 +355,11 @@ fn positive(text: &str) -> Result<Ratio, String> {
 fn probability(text: &str) -> Result<Ratio, String> {
     let ratio = positive(text)?;
     if ratio.fraction() < 1.0 { Ok(ratio) } else { Err("must be less than 100%".to_owned()) }
+}
+
+impl CompareArgs {
+    /// The overrides of every scenario and variant.
+    pub(crate) fn common(&self) -> Vec<String> {
+        [self.selection.overrides(), self.common.clone()].concat()
+    }
 }

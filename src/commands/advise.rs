@@ -20,9 +20,8 @@ use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
-use crate::shell_command;
 use crate::study::{StudyFolder, save_and_print, stopped};
-use crate::threads;
+use crate::{extension_file, shell_command, threads};
 
 /// Runs are planned to fill only this fraction of the remaining time, because some candidate changes make a run slower.
 const PLANNED: f64 = 0.8;
@@ -31,6 +30,7 @@ const RESERVED: f64 = 0.03;
 
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
+    extension_file::check(args.save.as_deref())?;
     interrupt::listen()?;
     let threads = threads::pool(args.threads)?;
     let budget = Budget::new(args.shard.is_none().then_some(args.budget));
@@ -82,9 +82,22 @@ fn advise_until(
     })?;
     let outcome = recommendation.outcome();
     if let Some(best) = advice.cures.first().filter(|_| outcome.is_acceptable) {
-        let command = shell_command::suggested("run", &args.file, &[&args.overrides.set[..], &best.set].concat());
+        let overrides = [args.overrides.all(), best.set.clone()].concat();
+        if let Some(path) = &args.save {
+            let changed = gameday_analysis::load(&args.file, &overrides)?.text;
+            extension_file::save(
+                path,
+                (&args.file, &overrides),
+                &changed,
+                "The change that `gameday advise` ranked first.",
+            )?;
+            console.note(&format!("Saved   {}", path.display()));
+        }
+        let command = shell_command::suggested("run", &args.file, &overrides);
         console
             .next(&outcome.run_replications.iter().fold(command, |command, reps| format!("{command} --reps {reps}")));
+    } else if args.save.is_some() {
+        console.warning("nothing was saved, because there is no change to recommend");
     }
     Ok(match exit {
         Exit::Pass => FailOn::Nothing.or_strict(args.fail_on_inconclusive).exit(outcome.verdict, Exit::CheckFailed),
@@ -136,7 +149,7 @@ impl Pace<'_> {
 fn request(args: &AdviseArgs) -> Result<(Request, Vec<Factor>), Diagnostics> {
     let mut request = Request::of_scenario(&args.file);
     request.command = shell_command::command(std::slice::from_ref(&args.file));
-    request.set.clone_from(&args.overrides.set);
+    request.set = args.overrides.all();
     request.goal.clone_from(&args.goal);
     request.limits.clone_from(&args.subject_to);
     let factor =

@@ -17,18 +17,18 @@ use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
-use crate::shell_command;
 use crate::stored_results::{Simulator, marked};
 use crate::study::Cells;
-use crate::threads;
+use crate::{extension_file, shell_command, threads};
 
 /// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(500);
 
 pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result<Exit> {
+    extension_file::check(args.save.as_deref())?;
     interrupt::listen()?;
     let overrides: Vec<String> =
-        args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+        args.overrides.all().into_iter().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
     let question = match Question::read(&args.file, &overrides) {
         Ok(question) => with_options(question, args),
         Err(diagnostics) => {
@@ -69,6 +69,21 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     if written?.is_some() {
         console.report(&place.join("report.html"));
     }
+    match (&args.save, capacity.sizing.as_ref().filter(|sizing| sizing.is_confirmed)) {
+        (Some(path), Some(sizing)) => {
+            let changed =
+                gameday_analysis::load(&args.file, &[&overrides[..], &sizing.load, &sizing.set].concat())?.text;
+            extension_file::save(
+                path,
+                (&args.file, &overrides),
+                &changed,
+                "The sizes that `gameday capacity` found, and their load.",
+            )?;
+            console.note(&format!("Saved   {}", path.display()));
+        }
+        (Some(_), None) => console.warning("nothing was saved, because no sizes pass"),
+        (None, _) => {}
+    }
     Ok(conclude(&capacity, (args, &overrides), &place, console))
 }
 
@@ -86,7 +101,7 @@ fn with_options(mut question: Question, args: &CapacityArgs) -> Question {
 
 /// Opens the results folder, which keeps the completed runs.
 fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
-    let stem = Path::new(&args.file).file_stem().unwrap_or_default().to_string_lossy();
+    let stem = args.overrides.selection.stem(&args.file);
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-capacity")));
     let folder = Folder::begin(&place, Kind::Capacity)?;
     let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true }));

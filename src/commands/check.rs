@@ -16,7 +16,7 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
     let mut lines = String::new();
     let mut objects = Vec::new();
     for file in &args.files {
-        let checked = checked(file, &args.overrides.set);
+        let checked = checked(file, &args.overrides.all());
         let ok = checked.is_ok();
         let (Ok(found) | Err(found)) = checked;
         if !ok {

@@ -58,7 +58,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if kept == 0 {
         return compare_runs(args, console);
     }
-    if kept < places.len() || !args.set.is_empty() || !args.common.is_empty() {
+    if kept < places.len() || !args.set.is_empty() || !args.common().is_empty() {
         bail!("a study's results can be compared only with another study's, without --set or --common");
     }
     let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
@@ -158,7 +158,7 @@ fn warn_not_compared<'a>(metrics: impl Iterator<Item = &'a Metric>, console: &Co
 fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut request = Request::of_scenario(&args.files[0]);
     request.variants = variants(args)?;
-    request.set.clone_from(&args.common);
+    request.set = args.common();
     request.margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
     args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     let session = Session::begin(&args.study, console)?;
@@ -189,8 +189,12 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
     if let Some(place) = &mut place {
         let headline = gate.headline().map(|text| (text, gate.verdict()));
-        place.addition =
-            Some(Addition { json: gate_json(args, &results, &gate), headline, sentences: gate.sentences() });
+        place.addition = Some(Addition {
+            verdicts: Vec::new(),
+            json: gate_json(args, &results, &gate),
+            headline,
+            sentences: gate.sentences(),
+        });
     }
     let print = || show(&results, &plan.limits, &gate, args, console);
     if let exit @ Exit::Interrupted = save_and_print(&results, plan, place, console, print)? {

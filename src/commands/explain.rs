@@ -5,7 +5,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 
 pub(crate) fn explain(args: &ExplainArgs, console: &Console) -> anyhow::Result<Exit> {
-    match gameday_analysis::explain(&args.file, &args.overrides.set) {
+    match gameday_analysis::explain(&args.file, &args.overrides.all()) {
         Ok(text) => {
             console.result(&text)?;
             Ok(Exit::Pass)

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use anyhow::anyhow;
+use language::catalog::examples;
 use language::catalog::search::{Group, search};
 use language::catalog::{self, Choice, Setting};
 use language::text::closest;
@@ -24,8 +25,8 @@ const WIDE: usize = 40;
 const SUGGESTIONS_MAX: usize = 6;
 /// The argument that makes `gameday list` show all metrics.
 const METRICS: &str = "metrics";
-/// Maps k6 metric names to the equivalent gameday metrics.
-const METRIC_ALIASES: &[(&str, &str)] = &[("http_req_failed", "error_rate")];
+/// Words that are explained under another name.
+const ALIASES: &[(&str, &str)] = &[("http_req_failed", "error_rate"), ("Param", "params"), ("Remove", "extends")];
 
 pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
     let text = match &args.name {
@@ -64,7 +65,7 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
 
 /// Describes every metric, type, variant and field that `name` matches.
 fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<String> {
-    let alias = METRIC_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
+    let alias = ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
     let name = alias.map_or(name, |(_, metric)| *metric);
     let found = search(name);
     // If the name matches a type, match metrics case-sensitively, so that `Lock` shows the component but not the metric
@@ -74,16 +75,24 @@ fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<Stri
         Err(known) if metrics.is_empty() => return Err(unknown(name, &known)),
         found => found.unwrap_or_default(),
     };
+    // A whole family would be too long with a scenario for each entry.
+    let scenario =
+        |choice: &Choice| choice.name.eq_ignore_ascii_case(name).then(|| examples::scenario(choice)).flatten();
     Ok(match format {
         Format::Json => {
+            let entry = |choice: Choice| {
+                let mut entry = json!(choice);
+                scenario(&choice).into_iter().for_each(|text| entry["scenario"] = text.into());
+                entry
+            };
             let choices = groups.into_iter().flat_map(|group| group.choices);
-            format!("{:#}\n", json!(choices.chain(metrics.iter().map(as_choice)).collect::<Vec<_>>()))
+            format!("{:#}\n", json!(choices.chain(metrics.iter().map(as_choice)).map(entry).collect::<Vec<_>>()))
         }
         Format::Human => console.fit(|width, _| {
             let mut parts: Vec<String> = metrics.iter().map(|section| described_metrics(section, width)).collect();
             for group in &groups {
                 parts.extend(heading(group, groups.len() + metrics.len() > 1, width));
-                parts.extend(group.choices.iter().map(|choice| described(choice, width)));
+                parts.extend(group.choices.iter().map(|choice| described(choice, scenario(choice), width)));
             }
             parts.join("\n")
         }),
@@ -152,7 +161,7 @@ fn as_choice(Section { title, kinds, about, metrics }: &Section) -> Choice {
 }
 
 /// Formats the help for a variant or struct: its description, its fields with their defaults, and an example.
-fn described(choice: &Choice, width: usize) -> String {
+fn described(choice: &Choice, scenario: Option<String>, width: usize) -> String {
     let cell = |Setting { name, default, .. }: &Setting| match (name.as_str(), default.as_deref()) {
         ("", _) => "(…)".to_owned(),
         // Abbreviate the long default of a nested struct, which has its own entry in `gameday list`.
@@ -165,7 +174,10 @@ fn described(choice: &Choice, width: usize) -> String {
     if !rows.is_empty() {
         text.push_str(&format!("\n{}", columns(&rows, width)));
     }
-    if !choice.example.is_empty() {
+    if let Some(scenario) = scenario {
+        text.push_str("\n  Example:\n\n");
+        text.extend(scenario.lines().map(|line| format!("  {line}\n")));
+    } else if !choice.example.is_empty() {
         text.push_str(&format!("\n{}", wrapped(&choice.example, width, 2)));
     }
     text

@@ -17,6 +17,11 @@ use crate::stored_results::data_files;
 /// The name, description and text of each template.
 const TEMPLATES: &[(&str, &str, &str)] = &[
     ("hello", "one service and one workload", include_str!("../templates/hello.ron")),
+    (
+        "service",
+        "a cache, a database and a queue, with environments and experiments",
+        include_str!("../templates/service.ron"),
+    ),
     ("cluster", "a Kubernetes cluster with an autoscaler and a zone failure", include_str!("../templates/cluster.ron")),
     ("release", "a canary release that detects a bad version", include_str!("../templates/release.ron")),
     ("chaos", "fault injection: a zone outage and a slow dependency", include_str!("../templates/chaos.ron")),
@@ -67,7 +72,7 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     write(text, args.out.as_deref(), console)?;
     if let Some(path) = &args.out {
-        console.next(&shell_command::suggested("run", path, &[]));
+        console.next(&shell_command::suggested(if text.contains("experiments:") { "test" } else { "run" }, path, &[]));
     }
     Ok(Exit::Pass)
 }

@@ -7,7 +7,7 @@
 mod server;
 
 use std::fs::File;
-use std::io::{ErrorKind, Write as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,16 +20,16 @@ use scripting::Failure;
 use serde_json::{Value, json};
 
 use crate::args::PlayArgs;
-use crate::browser;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::stored_results::data_files;
+use crate::{browser, extension_file};
 
 /// The wall-clock time for which the server simulates before it responds to a request from the page.
 const SLICE: Duration = Duration::from_millis(100);
 
 pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
-    let mut session = match Session::open(&args.file, &args.overrides.set) {
+    let mut session = match Session::open(&args.file, &args.overrides.all()) {
         Ok(session) => session,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
@@ -45,11 +45,10 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note(&format!("{error}; open the URL manually"));
     }
     for (request, reply) in requests {
-        let answer =
-            Failure::catch(|| answer(&mut session, &request, Path::new(&args.file))).unwrap_or_else(|failure| {
-                session.restart();
-                Err(failure.into())
-            });
+        let answer = Failure::catch(|| answer(&mut session, &request, args)).unwrap_or_else(|failure| {
+            session.restart();
+            Err(failure.into())
+        });
         // Sending fails if the page has been closed, which is harmless.
         let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
     }
@@ -57,7 +56,8 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
 }
 
 #[expect(clippy::disallowed_types, reason = "the wall clock only decides when to respond")]
-fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<Value> {
+fn answer(session: &mut Session, request: &[u8], args: &PlayArgs) -> anyhow::Result<Value> {
+    let file = Path::new(&args.file);
     let request: Value = serde_json::from_slice(request)?;
     let error_response = |found: Diagnostics| json!({ "error": found.render(false), "diagnostics": found });
     let command = &request["command"];
@@ -68,6 +68,12 @@ fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<
     }
     Ok(match command.as_str() {
         Some("save") => json!({ "saved": save(&session.text(), file)?.display().to_string() }),
+        Some("save_changes") => {
+            let path = unused_path(file);
+            let comment = "The changes of a `gameday play` session.";
+            extension_file::save(&path, (&args.file, &args.overrides.all()), &session.text(), comment)?;
+            json!({ "saved": path.display().to_string() })
+        }
         Some("choices") => {
             json!({ "choices": language::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
         }
@@ -122,17 +128,14 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
         missing.retain(|(name, _)| !original.with_file_name(name).exists());
         data_files::extract(&missing, original)?;
     }
+    let path = unused_path(original);
+    let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.with_context(|| format!("cannot write {} (copy the text from the Scenario tab)", path.display()))?;
+    Ok(path)
+}
+
+fn unused_path(original: &Path) -> PathBuf {
     let stem = original.file_stem().unwrap_or_default().to_string_lossy();
-    let mut number = 1;
-    loop {
-        let path = original.with_file_name(format!("{stem}-played-{number}.ron"));
-        match File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes())) {
-            Ok(()) => return Ok(path),
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
-            Err(error) => {
-                return Err(error)
-                    .context(format!("cannot write {} (copy the text from the Scenario tab)", path.display()));
-            }
-        }
-    }
+    let mut paths = (1..).map(|number| original.with_file_name(format!("{stem}-played-{number}.ron")));
+    paths.find(|path| path.symlink_metadata().is_err()).expect("a folder has finitely many files")
 }

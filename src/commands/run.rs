@@ -17,7 +17,7 @@ use gameday_analysis::report::{self, Report};
 use gameday_analysis::run::Run;
 use gameday_api::summary;
 use language::Loaded;
-use language::text::Diagnostics;
+use language::text::{Diagnostics, Source};
 use reports::terminal;
 use sim_core::results::{Results, Score, Verdict};
 
@@ -33,7 +33,7 @@ use crate::{browser, export, interrupt, shell_command, threads};
 /// The default for `--cap`.
 const DEFAULT_CAP: u32 = 200;
 /// With `--reps auto`, an undecided run is repeated with this many times the replications.
-const REPLICATION_GROWTH: u32 = 4;
+pub(super) const REPLICATION_GROWTH: u32 = 4;
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
@@ -57,7 +57,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let data = data_files::read(&args.file, &loaded)?;
     let stop = interrupt::listen()?;
     // Check the output paths first, so that a long run does not end in a write error.
-    let place = args.out.clone().unwrap_or_else(|| default_folder(&args.file));
+    let place = args.out.clone().unwrap_or_else(|| default_folder(args));
     let folder = Folder::begin(&place, Kind::Run)?;
     ci::check(args, &place)?;
     let begun = Instant::now();
@@ -80,6 +80,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     if assessment.needs_replications() && args.reps != Some(Repetitions::Auto) && !run.interrupted {
         console.note("more replications may decide the verdict: add --reps auto");
+    }
+    if Path::new(&args.file).is_file() {
+        note_experiments(args, console);
     }
     conclude(args, &finished, (&written?, &place), is_unconfirmed, console);
     written_for_ci?;
@@ -201,10 +204,22 @@ fn load(file: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     }
 }
 
-/// Returns the default results folder, `results/NAME`, where NAME is the scenario's file name without its extension.
-fn default_folder(file: &str) -> PathBuf {
-    let name = if file == STANDARD_INPUT { "stdin".as_ref() } else { Path::new(file).file_stem().unwrap_or_default() };
-    Path::new("results").join(name)
+/// Returns the default results folder, which is named after the scenario's file and the selection.
+fn default_folder(args: &RunArgs) -> PathBuf {
+    let file = if args.file == STANDARD_INPUT { "stdin" } else { &args.file };
+    Path::new("results").join(args.overrides.selection.stem(file))
+}
+
+/// Tells the user if the scenario has experiments, and this run has none of them.
+fn note_experiments(args: &RunArgs, console: &Console) {
+    let Some(source) = built_in::read(&args.file).ok().filter(Source::is_composed) else { return };
+    let Ok(source) = source.set_all(&args.overrides.all()) else { return };
+    let first = source.combinations().remove(0).experiment;
+    if let Some(name) = first.filter(|_| source.selection().experiment.is_none()) {
+        let option = format!("--experiment {}", shell_command::quoted(&name));
+        console
+            .note(&format!("this run has none of the scenario's experiments: add `{option}`, or use `gameday test`"));
+    }
 }
 
 /// Runs the scenario. With `--reps auto`, raises its `replications` until more would not change the verdict.

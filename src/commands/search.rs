@@ -38,10 +38,11 @@ const REPORT_RUNS: u32 = 5;
 const KNOWN_MAX: usize = 20;
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
+    crate::extension_file::check(args.save.as_deref())?;
     let interrupted = interrupt::listen()?;
     let threads = threads::pool(args.threads)?;
     let overrides: Vec<String> =
-        args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+        args.overrides.all().into_iter().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
     let mut subject = match Subject::read(&args.file, &overrides, &args.expect) {
         Ok(subject) => subject,
         Err(diagnostics) => {
@@ -50,7 +51,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         }
     };
     console.caveats([&subject.given]);
-    let stem = Path::new(&args.file).file_stem().unwrap_or_default().to_string_lossy();
+    let stem = args.overrides.selection.stem(&args.file);
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-search")));
     let folder = Folder::begin(&place, Kind::Search)?;
     let known = known(&folder, &subject, args)?;
@@ -95,6 +96,15 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         Format::Human => console.result(&console.fit(|width, _| report.text(width)))?,
     }
     kept?;
+    match (&args.save, &outcome.finding) {
+        (Some(path), Some(finding)) => {
+            let comment = format!("`gameday search` found that these faults violate a goal: {}.", finding.goal.words());
+            crate::extension_file::save(path, (&args.file, &overrides), &finding.text, &comment)?;
+            console.note(&format!("Saved   {}", path.display()));
+        }
+        (Some(_), None) => console.warning("nothing was saved, because there is no finding"),
+        (None, _) => {}
+    }
     if interrupted.load(Ordering::Relaxed) {
         console.note("interrupted: the results are incomplete");
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
+use gameday_syntax::composition::Combination;
 use reports::snapshot;
 use serde::Serialize;
 use serde_json::json;
@@ -62,14 +63,14 @@ fn check_file<'a>(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<Result<Compared<'a>, Exit>> {
-    let loaded = match gameday_analysis::load(file, &[]) {
+    let loaded = match gameday_analysis::load(file, &args.selection.overrides()) {
         Ok(loaded) => loaded,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
             return Ok(Err(Exit::Invalid));
         }
     };
-    let place = snapshot_path(file);
+    let place = snapshot_path(Path::new(file), &args.selection.combination(), "snap");
     let golden = match fs::read_to_string(&place) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         read => Some(read.with_context(|| format!("cannot read {}", place.display()))?),
@@ -143,16 +144,16 @@ fn compare(
     Ok((comparison.holds(), text.trim_end().to_owned()))
 }
 
-/// The path of a scenario's snapshot: `snapshots/NAME.snap` beside the scenario.
-fn snapshot_path(file: &str) -> PathBuf {
-    let file = Path::new(file);
+/// The path of a snapshot, in the folder `snapshots` beside the scenario: `shop.snap`, or `shop@staging@zone.snap`.
+pub(super) fn snapshot_path(file: &Path, combination: &Combination, extension: &str) -> PathBuf {
     let mut name = file.file_stem().unwrap_or_default().to_owned();
-    name.push(".snap");
+    combination.names().for_each(|part| name.push(format!("@{part}")));
+    name.push(format!(".{extension}"));
     file.with_file_name("snapshots").join(name)
 }
 
 /// Writes a file atomically.
-fn write(place: &Path, text: &str) -> std::io::Result<()> {
+pub(super) fn write(place: &Path, text: &str) -> std::io::Result<()> {
     if let Some(folder) = place.parent() {
         fs::create_dir_all(folder)?;
     }

@@ -90,7 +90,7 @@ fn remove_duplicates(study: &mut Study) {
 /// Builds the study request from the scenario file and the options of `gameday tune`.
 fn request(args: &TuneArgs) -> Result<Request, language::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
-    request.set.extend(args.overrides.set.iter().cloned());
+    request.set.extend(args.overrides.all());
     args.vary.iter().try_for_each(|param| request.vary(param))?;
     request.constraints.extend(args.constraint.iter().cloned());
     request.design = args.design();

@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use gameday_analysis::built_in;
-use language::Loaded;
+use language::{DataFiles, Loaded};
 use monitoring::{alertmanager, rules};
 
 /// A data file that a scenario refers to, with its contents.
@@ -20,7 +20,8 @@ pub(crate) struct DataFile {
 
 /// Reads the data files of the scenario `loaded`, which came from `path`, along with their licence notices.
 pub(crate) fn read(path: &str, loaded: &Loaded) -> anyhow::Result<Vec<DataFile>> {
-    let source = built_in::data_files(path, Path::new(path).parent().unwrap_or(Path::new("")));
+    // The scenario has been loaded, so a file that is not in its folder is that of a built-in scenario.
+    let source = DataFiles::in_folder(gameday_analysis::folder_of(path)).or_built_in(built_in::DATA);
     let mut files = Vec::new();
     for name in &loaded.inputs.files {
         let mut content = Vec::new();

@@ -1,9 +1,8 @@
-# Runs every scenario in scenarios/ on each pull request and each push to main. The job fails if a check
-# (`expect` in the scenario) fails or is inconclusive, or if a metric differs by more than 1% from
-# scenarios/snapshots/. A longer run or more `replications` decide an inconclusive check.
+# Tests every scenario in scenarios/ on each pull request and each push to main. The job fails unless all
+# of them pass, and agree with their snapshots if they have any.
 #
 # After an intended change, update the snapshots and commit them:
-#   gameday snapshot scenarios/*.ron --update
+#   gameday test scenarios --update
 name: gameday
 on:
   pull_request:
@@ -21,22 +20,10 @@ jobs:
         run: cargo install --locked --git "$GAMEDAY_REPOSITORY" gameday
         env:
           GAMEDAY_REPOSITORY: ${{ vars.GAMEDAY_REPOSITORY }}
-      - name: Validate scenarios
-        run: gameday check scenarios/*.ron
-      - name: Run checks
-        run: |
-          status=0
-          mkdir -p junit
-          for file in scenarios/*.ron; do
-            name=$(basename "$file" .ron)
-            gameday run "$file" --quiet --fail-on-inconclusive --out "results/$name" \
-              --junit "junit/$name.xml" --github-summary "$GITHUB_STEP_SUMMARY" || status=$?
-          done
-          exit "$status"
-      - name: Compare with snapshots
-        # Also runs after a failed check, because the differences help to explain it.
-        if: success() || failure()
-        run: gameday snapshot scenarios/*.ron --tolerance 1%
+      - name: Test scenarios
+        run: gameday test scenarios --junit junit.xml --github-summary "$GITHUB_STEP_SUMMARY"
+      - name: Check formatting
+        run: gameday fmt scenarios --check
       - name: Upload reports
         if: always()
         uses: actions/upload-artifact@v4
@@ -44,4 +31,4 @@ jobs:
           name: gameday
           path: |
             results/
-            junit/
+            junit.xml

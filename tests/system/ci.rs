@@ -211,9 +211,11 @@ fn the_ci_workflow_template_uses_only_existing_subcommands_and_options() {
     assert_eq!(scratch.code(&["new", "--ci", "--list"]), 2);
     let workflow = scratch.read("ci.yml");
     assert!(!workflow.contains('\t'));
-    for subcommand in ["check", "run", "snapshot"] {
-        let line =
-            workflow.lines().find(|line| line.contains(&format!("gameday {subcommand} "))).expect("the verb is used");
+    for subcommand in ["fmt", "test"] {
+        let line = workflow
+            .lines()
+            .find(|line| line.contains(&format!("run: gameday {subcommand} ")))
+            .expect("the verb is used");
         let help = scratch.run(&[subcommand, "--help"]);
         for option in line.split_whitespace().filter(|word| word.starts_with("--")) {
             assert!(text(&help.stdout).contains(option), "{subcommand} {option}");

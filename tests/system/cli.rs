@@ -187,10 +187,7 @@ fn check_warns_of_an_overloaded_service() {
 fn list_describes_scenario_settings() {
     let scratch = with_hello("list");
     let (code, message) = scratch.code_and_output(&["list", "PowerOfChoices"]);
-    assert!(
-        code == 0 && message.contains("choices: 2 ") && message.contains("balancer: PowerOfChoices(choices: 2"),
-        "{message}"
-    );
+    assert!(code == 0 && message.contains("choices: 2 ") && message.contains("balancer: PowerOfChoices,"), "{message}");
     let (code, message) = scratch.code_and_output(&["list", "Hap"]);
     assert!(code == 1 && message.contains("did you mean `Hpa`?"), "{message}");
     let all: serde_json::Value = serde_json::from_slice(&scratch.run(&["list", "--format", "json"]).stdout).unwrap();

@@ -162,6 +162,7 @@ fn results_in_storage_format_1_can_be_overwritten() {
         if folder == "sweep" {
             fs::rename(scratch.0.join("sweep/cells/plan.json"), scratch.0.join("sweep/plan.json")).unwrap();
             scratch.write("sweep/build", "");
+            fs::remove_file(scratch.0.join("sweep/configurations.csv")).unwrap();
         }
         assert_eq!(scratch.code_and_output(arguments).0, 0);
         assert!(scratch.files(folder) == files, "{folder}");

@@ -56,7 +56,9 @@ impl<'a> Recordings<'a> {
                 None => "it has no readable manifest.json",
                 Some(run) if run.replications == 0 => "its run was interrupted",
                 Some(run) if run.cells.is_empty() && run.has_pooled_latency => "cells/ is incomplete",
-                Some(_) if !args.common.is_empty() || args.study.warm_up.is_some() => "the options change its scenario",
+                Some(_) if !args.common().is_empty() || args.study.warm_up.is_some() => {
+                    "the options change its scenario"
+                }
                 Some(run) => {
                     folders.insert(index, Recording { run, can_extend: false, missing_data: None });
                     continue;

@@ -120,7 +120,15 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
         "Scenario(\n    name: {name:?},\n    duration: \"10min\",\n    services: {{}},\n    workloads: {{}},\n)\n"
     );
     Ok(match &args.into {
-        Some(path) => gameday_analysis::built_in::read(path).map_err(Diagnostics::from),
+        Some(path) => {
+            let source = gameday_analysis::built_in::read(path);
+            anyhow::ensure!(
+                !source.as_ref().is_ok_and(Source::is_composed),
+                "{path} is composed, and calibration would flatten it; keep the system in a file without `extends`, \
+                 `defaults`, parameters, environments and experiments, and calibrate that"
+            );
+            source.map_err(Diagnostics::from)
+        }
         None => Ok(Source::new(UNSAVED, empty)),
     })
 }

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use crate::args::Cli;
 
 /// Subcommands that are not offered as tools.
-const NO_TOOLS: [&str; 5] = ["mcp", "completions", "man", "reference", "play"];
+const NO_TOOLS: [&str; 7] = ["fmt", "lsp", "mcp", "completions", "man", "reference", "play"];
 /// Arguments that the MCP tools omit, because they are useful only in an interactive terminal.
-const NO_ARGUMENTS: [&str; 4] = ["open", "progress", "help", "version"];
+const NO_ARGUMENTS: [&str; 5] = ["open", "watch", "progress", "help", "version"];
 /// The clap value names that mark an argument as a file or folder path.
 const PATHS: [&str; 2] = ["FILE", "DIR"];
 const WRITE: &str = "write";

@@ -77,7 +77,8 @@ class Room {
     on('time', 'change', () => this.goTo(Number($('time').value)));
     on('futures', 'change', ({ target: { selectedIndex } }) => this.enqueue(() => this.command({ switch: selectedIndex })));
     on('swap', 'click', () => this.enqueue(() => this.command({ switch: this.plan.compared })));
-    on('save', 'click', () => this.enqueue(() => this.save()));
+    on('save', 'click', () => this.enqueue(() => this.save('save')));
+    on('save-changes', 'click', () => this.enqueue(() => this.save('save_changes')));
     on('judge', 'click', () => this.enqueue(() => this.judge()));
     on('film', 'click', () => this.enqueue(() => this.film()));
     on('zoom-in', 'click', () => this.viewport.zoom(1));
@@ -165,9 +166,9 @@ class Room {
     if (this.editor.isTouched) throw new Error('The Scenario tab has unapplied changes. Apply or discard them first.');
   }
 
-  async save() {
+  async save(command) {
     this.refuseUnapplied();
-    const { saved, error } = await this.ask('save');
+    const { saved, error } = await this.ask(command);
     if (error) throw new Error(error);
     this.say(`Saved branch ${letter(this.plan.shown)}. Reproduce it with: gameday run ${saved}`);
   }

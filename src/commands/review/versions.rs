@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
+use gameday_syntax::composition::{Combination, is_composing};
+use gameday_syntax::tree::Item;
 use import::layout::{Disk, Input, Request, Snapshot, is_configuration};
-use language::text::Diagnostics;
+use language::text::{Diagnostics, Source};
 use measured::Recordings;
 use planning::Assumptions;
 use planning::review::{Proposal, Side};
@@ -36,11 +38,17 @@ pub(super) fn proposal(
     ensure!(!old.is_empty(), "the old version has none of these files, so there is nothing to compare with");
     let head = side(new, args, None).context("in the new version")?;
     let base = side(&old, args, checkout).context("in the old version")?;
+    if let (Ok(Side::Scenario(old, _)), Ok(Side::Scenario(new, _))) = (&base, &head) {
+        ensure_same_experiments(old, new)?;
+    }
     let assumptions = args.assume.as_deref().map(Assumptions::read).transpose();
     Ok(base.and_then(|base| {
         let mut proposal = Proposal::new(base, head?);
         (proposal.assumptions, proposal.seed, proposal.cap) = (assumptions?, args.seed, args.cap);
-        proposal.overrides.clone_from(&args.overrides.set);
+        proposal.overrides = args.overrides.all();
+        if matches!(proposal.head, Side::Scenario(..)) {
+            proposal.overrides.retain(|own| !is_composing(own));
+        }
         Ok(proposal)
     }))
 }
@@ -58,8 +66,7 @@ fn side(
         && (path.extension().is_some_and(|extension| extension == "ron")
             || path.extension().is_none() && !path.exists())
     {
-        let source = gameday_analysis::built_in::read(&path.to_string_lossy()).map_err(Diagnostics::from);
-        return Ok(source.map(|source| Side::Scenario(source, parent(path))));
+        return Ok(scenario(path, args)?.map(|source| Side::Scenario(source, parent(path))));
     }
     paths.iter().try_for_each(|path| ensure_configuration(path))?;
     let own = |path: &PathBuf| checkout.map_or_else(|| Ok(path.clone()), |checkout| checkout.file(path));
@@ -84,6 +91,38 @@ fn side(
         paths.iter().try_for_each(|path| ensure_no_scenario(path))?;
     }
     Ok(Ok(Side::Configuration(Box::new(snapshot))))
+}
+
+/// Fails if the versions differ in an experiment that is not selected, because the review would miss that.
+fn ensure_same_experiments(old: &Source, new: &Source) -> anyhow::Result<()> {
+    let effect = |source: &Source, combination: &Combination| {
+        let changed = source.clone().set_all(&combination.overrides()).ok()?;
+        Some(Item::new(source.extension("", changed.text(), "").ok()?).compact())
+    };
+    for combination in new.combinations().iter().filter(|own| **own != new.selection()) {
+        if let Some((name, before)) = combination.experiment.as_ref().zip(effect(old, combination)) {
+            let is_same = Some(before) == effect(new, combination);
+            ensure!(is_same, "the experiment {name} differs between the versions; review it with --experiment {name}");
+        }
+    }
+    Ok(())
+}
+
+/// Reads and composes the scenario at `path`. A review compares flat scenarios, so it needs one environment.
+fn scenario(path: &Path, args: &ReviewArgs) -> anyhow::Result<Result<Source, Diagnostics>> {
+    let composing = Vec::from_iter(args.overrides.all().into_iter().filter(|own| is_composing(own)));
+    let read = gameday_analysis::built_in::read(&path.to_string_lossy());
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let source = match read.and_then(|source| source.set_all(&composing)?.composed(folder, &[])) {
+        Ok(source) => source,
+        Err(diagnostic) => return Ok(Err(diagnostic.into())),
+    };
+    check_links(source.extended_files())?;
+    if let Some(name) = source.combinations().remove(0).environment.filter(|_| source.selection().environment.is_none())
+    {
+        bail!("{} has environments, whose changes a review would miss; select one, as in --env {name}", path.display());
+    }
+    Ok(Ok(source))
 }
 
 /// Fails if the folder at `path` has a scenario. Without workloads beside it, the user meant that scenario, and a review

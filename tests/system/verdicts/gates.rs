@@ -134,6 +134,7 @@ fn scenario(case: Case, (load, more): (&str, &str), seed: usize, is_harmed: bool
 fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
     match subcommand {
         "run" => &[("run harmed.ron --no-report", 99)],
+        "test" => &[("test harmed.ron", 99)],
         "sweep" => &[("sweep harmed.ron --param services.front.workers=8,9 --reps 1", 99)],
         "merge" => &[("merge results/harmed-sweep", 99)],
         "tune" => &[("tune harmed.ron --vary services.front.workers=8,9 --all --goal min~p99", 1)],
@@ -144,8 +145,8 @@ fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
         "search" => &[("search harmed.ron --runs 12", 99)],
         // `advise` may find a fix, which `assert_no_gate_passes` runs. `mcp` and `play` call the other commands.
         "advise" | "mcp" | "play" => &[],
-        "check" | "explain" | "list" | "durability" | "new" | "import" | "completions" | "man" | "reference"
-        | "help" => &[],
+        "check" | "fmt" | "lsp" | "explain" | "list" | "durability" | "new" | "import" | "completions" | "man"
+        | "reference" | "help" => &[],
         other => panic!("add the subcommand {other} to this test"),
     }
 }

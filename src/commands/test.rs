@@ -1,0 +1,168 @@
+//! `gameday test`: runs every scenario under some paths, in each of its environments and experiments. See
+//! docs/guides/ci.md.
+
+mod discover;
+mod execute;
+mod prepared;
+mod snapshot;
+mod watch;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+
+use anyhow::{Context, ensure};
+use language::text::Diagnostics;
+use rayon::ThreadPool;
+use reports::suite::{Outcome, Status, Suite};
+use serde_json::json;
+use sim_core::results::Verdict;
+
+use self::discover::{Subject, Test};
+use self::execute::Judged;
+use self::prepared::Index;
+use super::run::ci;
+use crate::args::{Format, TestArgs};
+use crate::console::Console;
+use crate::exit::{Exit, FailOn};
+use crate::progress::StudyReporter;
+use crate::results_folder::{self, Folder, Kind};
+use crate::stored_results::{Simulator, marked};
+use crate::study::Cells;
+use crate::{interrupt, shell_command, threads};
+
+pub(crate) fn test(args: &TestArgs, console: &Console) -> anyhow::Result<Exit> {
+    ci::invalidate_junit(args.junit.as_deref())?;
+    let session = Session { args, console, stop: interrupt::listen()?, threads: threads::pool(args.threads)? };
+    if args.watch { watch::watch(&session) } else { session.run(&mut drop) }
+}
+
+struct Session<'a> {
+    args: &'a TestArgs,
+    console: &'a Console,
+    stop: &'a AtomicBool,
+    threads: ThreadPool,
+}
+
+impl Session<'_> {
+    /// Runs the tests once. Calls `on_input` for each file that they read.
+    fn run(&self, on_input: &mut dyn FnMut(PathBuf)) -> anyhow::Result<Exit> {
+        let Session { args, console, .. } = self;
+        let index = Index::read(&args.out);
+        let found = self.threads.install(|| discover::discover(args, &index))?;
+        found.inputs.into_iter().for_each(on_input);
+        found.bases.iter().for_each(|file| {
+            console.note(&format!("{file} is not a test: other files extend it; name it to test it too"))
+        });
+        ensure!(found.total > 0, "found no test; `gameday new service --out shop.ron` creates a scenario");
+        ensure!(found.matching > 0, "none of the {} tests matches; `gameday test --list` has their names", found.total);
+        let tests = found.tests;
+        ensure!(!tests.is_empty(), "this shard has none of the {} tests; use fewer shards", found.matching);
+        let mut errors = Vec::new();
+        for error in tests.iter().filter_map(|test| test.subject.errors()).flat_map(|errors| &errors.0) {
+            errors.extend((!errors.contains(error)).then(|| error.clone()));
+        }
+        let is_invalid = !errors.is_empty();
+        if is_invalid {
+            console.diagnostics(&Diagnostics(errors));
+        }
+        if args.list {
+            let names = tests.iter().map(|test| &test.name);
+            console.result(&match args.format {
+                Format::Json => format!("{:#}\n", json!(Vec::from_iter(names))),
+                Format::Human => names.map(|name| format!("{name}\n")).collect(),
+            })?;
+            return Ok(if is_invalid { Exit::Invalid } else { Exit::Pass });
+        }
+        let valid = || tests.iter().filter_map(|test| Some((test, test.subject.valid()?)));
+        let warnings = valid().flat_map(|(test, own)| own.summary.warnings.iter().map(|text| (&test.file, text)));
+        BTreeSet::from_iter(warnings)
+            .iter()
+            .for_each(|(file, text)| console.warning(&format!("{}: {text}", file.display())));
+        let cells = self.begin()?;
+        index.extend(valid().map(|(_, own)| own), &cells.folder).context("cannot save the index of scenarios")?;
+        let reporter = StudyReporter::new(args.progress, console.is_quiet());
+        let judged = self.threads.install(|| execute::judge(&tests, args.cap, &cells, &reporter, self.stop));
+        reporter.finish();
+        let Some(judged) = judged.context("cannot save a completed run")? else {
+            console.note("interrupted: repeat the command to resume");
+            return Ok(Exit::Interrupted);
+        };
+        let outcomes = tests.iter().zip(&judged).map(|(test, judged)| self.outcome(test, judged.as_ref()));
+        let suite = Suite::new(outcomes.collect::<anyhow::Result<_>>()?);
+        self.report(&suite, cells)?;
+        let has = |status: Status| suite.tests.iter().any(|test| test.status == status);
+        Ok(match FailOn::AnythingButPass.exit(suite.verdict, Exit::CheckFailed) {
+            _ if is_invalid => Exit::Invalid,
+            Exit::CheckFailed if !has(Status::Fail) && !has(Status::Inconclusive) => Exit::Regression,
+            exit => exit,
+        })
+    }
+
+    /// Opens the results folder, which keeps the completed runs.
+    fn begin(&self) -> anyhow::Result<Cells> {
+        let TestArgs { out, junit, github_summary, .. } = self.args;
+        let folder = Folder::begin(out, Kind::Tests)?;
+        ci::check_files(junit.as_deref(), github_summary.as_deref(), out)?;
+        let written = folder.write_now(results_folder::PLAN, format!("{:#}\n", marked(manifest())));
+        written.with_context(|| format!("cannot write to {}", out.display()))?;
+        Ok(Cells { folder, simulator: Simulator::current() })
+    }
+
+    fn outcome(&self, test: &Test, judged: Option<&Judged>) -> anyhow::Result<Outcome> {
+        let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
+        let recorded = judged.map(snapshot::text);
+        if let Some(Judged { assessment, .. }) = judged {
+            outcome.set_assessment(&assessment.check_results(), assessment.conditions(), assessment.replications());
+            let mut command = shell_command::suggested("run", &test.file, &test.combination.overrides());
+            command.extend((assessment.replications() > 1).then(|| format!(" --reps {}", assessment.replications())));
+            outcome.command = command;
+        }
+        if let Some(errors) = test.subject.errors() {
+            outcome.status = Status::Invalid;
+            outcome.reasons = errors.0.iter().map(|error| error.message.clone()).collect();
+            return Ok(outcome);
+        }
+        outcome.changes = snapshot::differences(test, recorded.as_deref(), self.args)?;
+        if self.args.update {
+            let action = snapshot::update(&test.snapshot, recorded.as_deref(), !outcome.changes.is_empty())?;
+            action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));
+            outcome.changes.clear();
+        }
+        if matches!(test.subject, Subject::Deleted) {
+            outcome.status = Status::Pass;
+        }
+        if outcome.status == Status::Pass && !outcome.changes.is_empty() {
+            outcome.status = Status::Changed;
+        }
+        Ok(outcome)
+    }
+
+    /// Prints the outcomes, and writes the index page and the files for CI.
+    fn report(&self, suite: &Suite, cells: Cells) -> anyhow::Result<()> {
+        let Session { args, console, .. } = self;
+        let data = format!("{:#}\n", marked(json!(suite)));
+        console.result(&match args.format {
+            Format::Json => data.clone(),
+            Format::Human => console.fit(|width, color| suite.text(width, color)),
+        })?;
+        let _turn = cells.lock_results()?;
+        let mut folder = cells.folder;
+        if !folder.has_already("tests.json", &data) {
+            folder.write("tests.json", data)?;
+            folder.write("index.html", reports::html::suite(suite))?;
+            folder.finish(manifest())?;
+        }
+        let junit = args.junit.as_deref().map(|path| (path, suite.junit()));
+        ci::write_files(junit, args.github_summary.as_deref().map(|path| (path, suite.markdown())))?;
+        console.report(&args.out.join("index.html"));
+        if suite.tests.iter().any(|test| !test.changes.is_empty()) && suite.verdict != Verdict::Pass {
+            console.note("if the changes are intended, accept them with `gameday test --update`");
+        }
+        Ok(())
+    }
+}
+
+fn manifest() -> serde_json::Value {
+    json!({ "gameday": env!("CARGO_PKG_VERSION"), "tests": true })
+}

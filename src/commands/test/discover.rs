@@ -1,0 +1,207 @@
+//! Finds and loads the tests: each combination of each scenario that is not merely a part of others.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use gameday_analysis::built_in;
+use gameday_syntax::composition::{Combination, is_scenario};
+use gameday_syntax::tree::Item;
+use language::inputs::Inputs;
+use language::schema::Scenario;
+use language::text::{Diagnostics, Source};
+use rayon::prelude::*;
+
+use super::prepared::{Index, Prepared};
+use super::snapshot::EXTENSION;
+use crate::args::TestArgs;
+use crate::commands::snapshot::snapshot_path;
+use crate::scenario_files;
+
+pub(super) struct Test {
+    /// The file and the combination, as in `shop.ron::staging::zone`.
+    pub(super) name: String,
+    pub(super) file: PathBuf,
+    pub(super) combination: Combination,
+    pub(super) subject: Subject,
+    pub(super) snapshot: PathBuf,
+    /// Whether any test of the file has a snapshot. All of them then need one.
+    pub(super) needs_snapshot: bool,
+    data_files: Vec<PathBuf>,
+}
+
+pub(super) enum Subject {
+    /// A scenario that has been composed, but not yet validated in the test's combination.
+    Composed(Source),
+    Valid(Box<Prepared>),
+    Invalid(Diagnostics),
+    /// The test has a snapshot, but its file, environment or experiment no longer exists.
+    Deleted,
+}
+
+impl Subject {
+    pub(super) fn valid(&self) -> Option<&Prepared> {
+        if let Subject::Valid(prepared) = self { Some(prepared) } else { None }
+    }
+
+    pub(super) fn errors(&self) -> Option<&Diagnostics> {
+        if let Subject::Invalid(errors) = self { Some(errors) } else { None }
+    }
+}
+
+pub(super) struct Found {
+    /// The tests that the options select.
+    pub(super) tests: Vec<Test>,
+    /// The number of all tests, and of those that match the filters, in any shard.
+    pub(super) total: usize,
+    pub(super) matching: usize,
+    /// The files that are not tests, because others only extend them.
+    pub(super) bases: Vec<String>,
+    /// The files that the tests read.
+    pub(super) inputs: Vec<PathBuf>,
+}
+
+/// The scenario files that `paths` name or contain, each once.
+pub(super) fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for path in paths {
+        match path.is_dir() {
+            true => files.extend(scenario_files::below(path, &|file| scenario_files::is_ron(file, is_scenario))?),
+            false => files.push(path.strip_prefix(".").unwrap_or(path).to_owned()),
+        }
+    }
+    let mut seen = BTreeSet::new();
+    files.retain(|file| seen.insert(identity(file)));
+    Ok(files)
+}
+
+pub(super) fn discover(args: &TestArgs, index: &Index) -> anyhow::Result<Found> {
+    let files = files(&args.paths)?;
+    let sources: Vec<_> = files.par_iter().map(|file| built_in::read(&file.to_string_lossy())).collect();
+    let mut inputs: Vec<PathBuf> = sources.iter().flatten().flat_map(Source::extended_files).collect();
+    let extended: BTreeSet<PathBuf> = inputs.iter().map(|file| identity(file)).collect();
+    let named: BTreeSet<PathBuf> = args.paths.iter().map(|path| identity(path)).collect();
+    let (mut tests, mut bases) = (Vec::new(), Vec::new());
+    for (file, source) in files.iter().zip(sources) {
+        let has_tests = |source: &Source| {
+            let has_overlays = source.combinations()[0].names().next().is_some();
+            (has_overlays || named.contains(&identity(file))) && is_complete(source)
+        };
+        if extended.contains(&identity(file)) && !source.as_ref().is_ok_and(has_tests) {
+            bases.push(file.display().to_string());
+        } else {
+            tests.extend(tests_of(file, source.map_err(Diagnostics::from)));
+        }
+    }
+    let total = tests.len();
+    tests.extend(without_test(args, &tests)?);
+    tests.retain(|test| is_selected(test, args));
+    let matching = tests.len();
+    let mut numbers = 0..;
+    tests.retain(|_| numbers.next().zip(args.shard).is_none_or(|(number, shard)| number % shard.count == shard.index));
+    tests.par_iter_mut().for_each(|test| prepare(test, index));
+    inputs.extend(tests.iter_mut().flat_map(|test| std::mem::take(&mut test.data_files)));
+    // The tests of an invalid file are unknown, so their snapshots must not be taken for leftovers.
+    if tests.iter().any(|test| test.subject.errors().is_some()) {
+        tests.retain(|test| !matches!(test.subject, Subject::Deleted));
+    }
+    Ok(Found { tests, total, matching, bases, inputs })
+}
+
+fn identity(file: &Path) -> PathBuf {
+    file.canonicalize().unwrap_or_else(|_| file.to_owned())
+}
+
+/// Whether a scenario has the required fields, in its first combination.
+fn is_complete(source: &Source) -> bool {
+    let has_all = |root: Item| ["name", "duration", "services", "workloads"].iter().all(|own| root.get(own).is_some());
+    let flat = source.clone().set_all(&source.combinations()[0].overrides());
+    flat.is_ok_and(|flat| Item::parse(&flat).is_ok_and(has_all))
+}
+
+fn tests_of(file: &Path, source: Result<Source, Diagnostics>) -> Vec<Test> {
+    let needs_snapshot = !snapshots_of(file).is_empty();
+    let test = |combination: Combination, subject: Subject| Test {
+        name: combination.names().fold(file.display().to_string(), |name, part| format!("{name}::{part}")),
+        file: file.to_owned(),
+        snapshot: snapshot_path(file, &combination, EXTENSION),
+        combination,
+        subject,
+        needs_snapshot,
+        data_files: Vec::new(),
+    };
+    match source {
+        Ok(source) => {
+            source.combinations().into_iter().map(|own| test(own, Subject::Composed(source.clone()))).collect()
+        }
+        Err(errors) => vec![test(Combination::default(), Subject::Invalid(errors))],
+    }
+}
+
+/// A stand-in for each snapshot under the paths that belongs to none of all `tests`. There are none in a run of some
+/// tests only, and none in a shard that would delete them, because an invalid file might go unnoticed there.
+fn without_test(args: &TestArgs, tests: &[Test]) -> anyhow::Result<Vec<Test>> {
+    if !args.filter.is_empty() || args.env.is_some() || args.experiment.is_some() || args.update && args.shard.is_some()
+    {
+        return Ok(Vec::new());
+    }
+    let mut stored = BTreeSet::new();
+    for path in &args.paths {
+        match path.is_dir() {
+            true => stored.extend(scenario_files::below(path, &|file| {
+                file.to_string_lossy().ends_with(&format!(".{EXTENSION}"))
+            })?),
+            false => stored.extend(snapshots_of(path.strip_prefix(".").unwrap_or(path))),
+        }
+    }
+    let owned: BTreeSet<PathBuf> = tests.iter().map(|test| identity(&test.snapshot)).collect();
+    let stand_in = |snapshot: PathBuf| Test {
+        name: snapshot.display().to_string(),
+        file: snapshot.clone(),
+        combination: Combination::default(),
+        subject: Subject::Deleted,
+        snapshot,
+        needs_snapshot: true,
+        data_files: Vec::new(),
+    };
+    Ok(stored.into_iter().filter(|path| !owned.contains(&identity(path))).map(stand_in).collect())
+}
+
+/// The paths of the snapshots that `test` has stored for `file`.
+fn snapshots_of(file: &Path) -> BTreeSet<PathBuf> {
+    let stem = file.file_stem().unwrap_or_default().to_string_lossy();
+    let is_own = |name: &str| {
+        let rest = name.strip_suffix(EXTENSION).and_then(|name| name.strip_suffix('.')?.strip_prefix(&*stem));
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('@'))
+    };
+    let entries = fs::read_dir(file.with_file_name("snapshots")).into_iter().flatten().flatten();
+    entries.filter(|entry| is_own(&entry.file_name().to_string_lossy())).map(|entry| entry.path()).collect()
+}
+
+/// Whether the filters select `test`. A file that cannot be read may have any environment and experiment.
+fn is_selected(test: &Test, args: &TestArgs) -> bool {
+    let agrees = |wanted: &Option<String>, own: &Option<String>| wanted.is_none() || wanted == own;
+    let Combination { environment, experiment } = &test.combination;
+    let is_named = args.filter.is_empty() || args.filter.iter().any(|text| test.name.contains(text));
+    test.subject.errors().is_some()
+        || is_named && agrees(&args.env, environment) && agrees(&args.experiment, experiment)
+}
+
+fn prepare(test: &mut Test, index: &Index) {
+    let Subject::Composed(source) = &test.subject else { return };
+    let selected = source.clone().set_all(&test.combination.overrides()).map_err(Diagnostics::from);
+    let folder = test.file.parent().unwrap_or(Path::new(""));
+    let prepared = selected.clone().and_then(|source| Prepared::new(source, folder, index));
+    let names = match &prepared {
+        Ok(prepared) => prepared.data_files().cloned().collect(),
+        // The error may be in one of the data files.
+        Err(_) => selected
+            .ok()
+            .and_then(|own| Scenario::without_extensions(&own).ok())
+            .iter()
+            .flat_map(Inputs::files)
+            .collect::<Vec<_>>(),
+    };
+    test.data_files = names.iter().map(|name| folder.join(name)).collect();
+    test.subject = prepared.map_or_else(Subject::Invalid, |prepared| Subject::Valid(Box::new(prepared)));
+}

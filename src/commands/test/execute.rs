@@ -1,0 +1,105 @@
+//! Runs the replications of all tests in parallel, and adds more where they would decide a verdict.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+use std::{fs, io};
+
+use gameday_analysis::assessment::{Assessment, assess_stored};
+use gameday_analysis::record::{self, RunRecord};
+use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, gather, once};
+use scripting::Failure;
+
+use super::discover::Test;
+use super::prepared::Prepared;
+use crate::commands::run::REPLICATION_GROWTH;
+use crate::study::{Cells, cell_files};
+
+/// The stored runs that no test has used are deleted once there are more than this many.
+const UNUSED_MAX: usize = 5_000;
+
+/// A test that has run.
+pub(super) struct Judged {
+    pub(super) assessment: Assessment,
+    /// The replications that the scenario itself asks for.
+    pub(super) records: Vec<RunRecord>,
+}
+
+struct Running<'a> {
+    scenario: &'a Prepared,
+    wanted: u32,
+    records: Vec<RunRecord>,
+}
+
+impl Running<'_> {
+    fn new(scenario: &Prepared) -> Running<'_> {
+        Running { scenario, wanted: scenario.summary.replications, records: Vec::new() }
+    }
+
+    fn assess(&self) -> Assessment {
+        assess_stored(self.records.iter().map(|record| &record.evidence)).expect("this release stored the runs")
+    }
+}
+
+/// Judges each of `tests` that is a valid scenario, with at most `cap` replications unless it asks for more. Returns
+/// `None` if `stop` was set.
+pub(super) fn judge(
+    tests: &[Test],
+    cap: u32,
+    cells: &Cells,
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> io::Result<Option<Vec<Option<Judged>>>> {
+    let mut all: Vec<Running<'_>> = tests.iter().filter_map(|test| test.subject.valid()).map(Running::new).collect();
+    loop {
+        let missing = all
+            .iter()
+            .enumerate()
+            .flat_map(|(index, own)| (own.records.len() as u32..own.wanted).map(move |run| (index, run)));
+        let jobs: Vec<(usize, u32)> = missing.collect();
+        if jobs.is_empty() {
+            break;
+        }
+        progress.planned(jobs.len());
+        let get = |&(index, replication): &(usize, u32)| {
+            let scenario = all[index].scenario;
+            let point = scenario.fingerprint();
+            // A script that fails ends its own test, not the suite.
+            let simulate = || {
+                let loaded = match scenario.loaded() {
+                    Ok(loaded) => loaded,
+                    Err(errors) => return Some(RunRecord::failed(&errors.0[0].message)),
+                };
+                let record = Failure::catch(|| record::simulate(loaded, replication, None, progress, stop));
+                record.unwrap_or_else(|failure| Some(RunRecord::failed(&failure.to_string())))
+            };
+            once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
+        };
+        for (result, (index, _)) in gather(&jobs, get)?.into_iter().zip(&jobs) {
+            let ClaimResult::Done(record) = result else { return Ok(None) };
+            all[*index].records.push(record);
+        }
+        let advanced: BTreeSet<usize> = jobs.iter().map(|(index, _)| *index).collect();
+        for index in advanced {
+            let own = &mut all[index];
+            if own.wanted < cap && own.assess().needs_replications() {
+                own.wanted = cap.min(REPLICATION_GROWTH * own.wanted);
+            }
+        }
+    }
+    delete_unused(cells, &all.iter().map(|own| own.scenario.fingerprint()).collect());
+    let mut judged = all.into_iter().map(|mut own| {
+        let assessment = own.assess();
+        own.records.truncate(own.scenario.summary.replications as usize);
+        Judged { assessment, records: own.records }
+    });
+    Ok(Some(tests.iter().map(|test| test.subject.valid().and_then(|_| judged.next())).collect()))
+}
+
+/// Keeps the store from growing with every edit. A failure is harmless: the files remain until the next time.
+fn delete_unused(cells: &Cells, used: &BTreeSet<Fingerprint>) {
+    let mut unused = cell_files(cells.folder.place()).unwrap_or_default();
+    unused.retain(|name, _| !used.contains(&name.point));
+    if unused.len() > UNUSED_MAX {
+        unused.values().for_each(|path| _ = fs::remove_file(path));
+    }
+}

@@ -1,0 +1,64 @@
+//! Saves the result of a command as a small scenario that extends the original.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Component, Path};
+
+use anyhow::{Context, ensure};
+use gameday_analysis::built_in;
+use gameday_syntax::outline::is_number;
+use gameday_syntax::tree::Item;
+use language::text::{Diagnostics, Source};
+
+/// Fails if the file at `path` could not be saved, before the work that it would hold.
+pub(crate) fn check(path: Option<&Path>) -> anyhow::Result<()> {
+    let Some(path) = path else { return Ok(()) };
+    ensure!(path.symlink_metadata().is_err(), "{} already exists; choose another name", path.display());
+    ensure!(folder(path).is_dir(), "cannot write {}: its folder does not exist", path.display());
+    Ok(())
+}
+
+/// Writes a new file that extends `original`, and gives the scenario text `changed`. Of the `overrides` that the command
+/// had, the file keeps the selection by name.
+pub(crate) fn save(
+    path: &Path,
+    (original, overrides): (&str, &[String]),
+    changed: &str,
+    comment: &str,
+) -> anyhow::Result<()> {
+    let source = built_in::read(original).map_err(Diagnostics::from)?;
+    let selection = source.clone().set_all(overrides).map_err(Diagnostics::from)?.selection();
+    let base = source.set_all(&selection.overrides()).map_err(Diagnostics::from)?;
+    let name = if built_in::provides(original) { original.to_owned() } else { relative(base.name(), folder(path))? };
+    let mut text = base.extension(&name, changed, comment)?;
+    while let Err(errors) = gameday_analysis::parse(&Source::new(path.to_string_lossy(), &text), folder(path)) {
+        text = with_quotes(&text, &errors).with_context(|| format!("cannot save {}:\n{errors}", path.display()))?;
+    }
+    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Quotes the word that the first error points to. `--set` accepts `cpu=1`, where a file needs `"1"`.
+fn with_quotes(text: &str, errors: &Diagnostics) -> Option<String> {
+    let error = errors.0.first()?;
+    let word = error.underlined().filter(|word| is_number(word) || word.starts_with(char::is_lowercase))?;
+    let line: usize = text.split_inclusive('\n').take(error.line? as usize - 1).map(str::len).sum();
+    let (column, _) = text[line..].char_indices().nth(error.column? as usize - 1)?;
+    let (before, after) = text.split_at(line + column);
+    let after = after.strip_prefix(word).filter(|after| !after.starts_with(':') && !before.ends_with('"'))?;
+    Some(format!("{before}{}{after}", Item::string(word).head()))
+}
+
+fn folder(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// The path of `file` as seen from `folder`, with `/` between its parts.
+fn relative(file: &str, folder: &Path) -> anyhow::Result<String> {
+    let from = fs::canonicalize(folder)?;
+    let to = fs::canonicalize(self::folder(Path::new(file)))?.join(Path::new(file).file_name().unwrap_or_default());
+    let common = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
+    let up = from.components().skip(common).map(|_| Component::ParentDir);
+    let parts = up.chain(to.components().skip(common)).map(|part| part.as_os_str().to_string_lossy());
+    Ok(Vec::from_iter(parts).join("/"))
+}
