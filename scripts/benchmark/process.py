@@ -14,7 +14,7 @@ from typing import NamedTuple
 Command = Sequence[str | Path]
 
 # A failed check, or a finding of `search`, is a result like any other.
-RESULT_CODES = (0, 4)
+RESULT_CODES = (0, 4, 99)
 
 
 class Usage(NamedTuple):

@@ -52,3 +52,31 @@ def time_to_stop(command: Command, after: float) -> float | None:
         process.send_signal(signal.SIGINT)
         process.wait()
         return time.perf_counter() - start
+
+
+def edit_to_diagnostics(binary: Path, scenario: Path, edits: int) -> list[float]:
+    """The seconds from each edit of a file in an editor until the language server has sent its diagnostics."""
+    with subprocess.Popen([binary, "lsp"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+
+        def send(message: dict[str, object], is_answered: bool) -> None:
+            assert process.stdin and process.stdout
+            body = json.dumps({"jsonrpc": "2.0", **message}).encode()
+            process.stdin.write(b"Content-Length: %d\r\n\r\n%s" % (len(body), body))
+            process.stdin.flush()
+            if is_answered:
+                length = int(process.stdout.readline().split(b":")[1])
+                process.stdout.read(len(b"\r\n") + length)
+
+        send({"id": 1, "method": "initialize", "params": {"capabilities": {}}}, is_answered=True)
+        send({"method": "initialized", "params": {}}, is_answered=False)
+        document = {"uri": scenario.as_uri(), "text": scenario.read_text()}
+        send({"method": "textDocument/didOpen", "params": {"textDocument": document}}, is_answered=True)
+        times = []
+        for edit in range(edits):
+            changes = [{"text": document["text"].replace("1ms", f"{edit + 2}ms", 1)}]
+            params = {"textDocument": {"uri": document["uri"]}, "contentChanges": changes}
+            start = time.perf_counter()
+            send({"method": "textDocument/didChange", "params": params}, is_answered=True)
+            times.append(time.perf_counter() - start)
+        process.kill()
+        return times

@@ -1,6 +1,7 @@
 """The benchmarks. Each prints one table."""
 
 import re
+import statistics
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -231,10 +232,29 @@ def kernel(_: Setup) -> None:
         print(f"{name}:\n", *(line for line in printed.splitlines() if line.startswith("|")), "", sep="\n")
 
 
+def feedback(setup: Setup) -> None:
+    header("Work", "Seconds", "Compared with", "Seconds", "Ratio")
+    teams = setup.write("teams.ron", systems.teams(100))
+    edit = statistics.median(sessions.edit_to_diagnostics(setup.build, teams, setup.rounds))
+    check = side_by_side([[setup.build, "check", teams]], setup.rounds)[0].seconds
+    row("Diagnostics after an edit of 200 services", f"{edit:.3g}", "`check`", f"{check:.3g}", f"{edit / check:.2f}")
+    shop = setup.write("shop.ron", (systems.ROOT / "tests/fixtures/composition/shop.ron").read_text())
+    template = setup.write("service.ron", (systems.ROOT / "src/templates/service.ron").read_text())
+    peak = systems.ROOT / "scenarios/black-friday.ron"
+    for name, file in [("`black-friday`", peak), ("the shop", shop), ("the template `service`", template)]:
+        tests: list[Command] = [
+            [setup.build, "test", file, "--out", setup.scratch / f"{file.stem}-{number}"]
+            for number in range(setup.rounds)
+        ]
+        first, second = (usage.seconds for usage in medians([[run(own)[0], run(own)[0]] for own in tests]))
+        row(f"A second `test` of {name}", f"{second:.3g}", "The first", f"{first:.3g}", f"{second / first:.2g}")
+
+
 TABLES: dict[str, Callable[[Setup], None]] = {
     "instructions": request_cost,
     "speed": speed,
     "overhead": overhead,
+    "feedback": feedback,
     "budgets": budgets,
     "interruption": interruption,
     "review": review,
