@@ -292,3 +292,31 @@ fn a_pool_that_stays_too_small_never_recovers() {
         assert_ne!(run(&scratch, &format!("--seed {seed} {options}")).0, "pass", "seed {seed}, {options}");
     }
 }
+
+#[test]
+fn users_who_queue_for_a_lock_throughout_need_a_latency_check() {
+    let scratch = scratch(
+        "lock",
+        r#"components: {"row": Lock(holders: 1)},
+        services: {"web": (workers: None, endpoints: {"get": [Use(of: "row", steps: [Sleep("20ms")])]})},
+        workloads: {"users": (to: "web/get", users: (count: 300, think: "1s"))}"#,
+    );
+    let errors = r#"--set expect=[(metric:"users.error_rate",below:"1%")]"#;
+    let (verdict, message) = run(&scratch, errors);
+    assert!(verdict == "inconclusive" && message.contains(" ms for row"), "{verdict}: {message}");
+    assert_eq!(run(&scratch, &format!("{errors} --set workloads.users.users.count=20")).0, "pass");
+}
+
+#[test]
+fn clients_that_keep_losing_their_connections_need_a_check() {
+    let scratch = scratch(
+        "flapping",
+        r#"services: {"gateway": (endpoints: {"connect": [Work("2ms")]})},
+        workloads: {"users": (to: "gateway/connect", clients: (count: 500, wait: Uniform(low: "10s", high: "25s")))},
+        faults: [(what: Disconnect, target: (service: "gateway"), when: Every(interval: "45s"))]"#,
+    );
+    let (verdict, message) = run(&scratch, "");
+    assert!(verdict == "inconclusive" && message.contains("% of the time"), "{verdict}: {message}");
+    assert_eq!(run(&scratch, r#"--set expect=[(metric:"users.connected",above:100)]"#).0, "pass");
+    assert_eq!(run(&scratch, r#"--set faults[0].when=At("1min")"#).0, "pass");
+}

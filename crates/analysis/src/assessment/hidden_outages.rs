@@ -15,6 +15,7 @@ use models::self_healing::Affected;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::harm::Harm;
+use sim_core::metric::WAIT_MEAN;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Verdict};
@@ -36,6 +37,10 @@ const PAUSES_TO_END: f64 = 3.0;
 const LONG_FAULT: f64 = 2.0 / 3.0;
 /// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
 const SATURATED: f64 = 95.0;
+/// Queueing explains slow responses if the mean waits add up to this fraction of the latency threshold.
+const QUEUEING: f64 = 0.25;
+/// The fraction of the time that clients may spend disconnected after repeated disconnections, if no check limits it.
+const AWAY_MAX: f64 = 0.1;
 /// From the first fraction of invalid requests, a check must accept them. From the second, they are an outage.
 const INVALID: (f64, f64) = (0.01, 0.25);
 const STATE_INVALID: &str = "say how many may be, with a check on `invalid`";
@@ -77,6 +82,7 @@ pub(super) fn detect(
     let limits_latency = checks.iter().any(|check| check.rule.unit == "ms" && check.rule.below.is_some());
     let mut found = broken_mix_entries(layout, replication);
     found.extend(absent_clients(layout, replication));
+    found.extend(flapping_clients(layout, values));
     if !limits_latency {
         found.extend(slow_throughout(layout, replication, values));
     }
@@ -211,8 +217,27 @@ fn absent_clients(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenO
     absent.collect()
 }
 
-/// The workloads that are slow from start to end, beside a saturated service or a fault. Incident detection takes such a
-/// workload to be slow by design, because the run has no healthy part to compare with.
+/// The workloads whose long-lived clients lose their connections so often that they are away for much of the run. An SLO
+/// sees only their requests to reconnect, which succeed.
+fn flapping_clients(layout: &Layout<'_>, values: &[MetricValue]) -> Vec<HiddenOutage> {
+    let mut checked = layout.scenario.expect.iter().filter_map(|expect| expect.metric.as_deref());
+    let is_checked = checked.any(|name| name.split('.').any(|part| ["connected", "away"].contains(&part)));
+    let flapping = layout.scenario.workloads.iter().filter(|_| !is_checked).filter_map(|(name, workload)| {
+        let count = f64::from(workload.clients.as_ref()?.count);
+        let value = |wanted: &str| {
+            values.iter().find(|own| own.metric.subject == *name && own.metric.name == wanted).map(|own| own.value)
+        };
+        let away = 1.0 - value("connected")? / count;
+        let message = format!("the clients of {name} are disconnected for {:.0}% of the time", 100.0 * away);
+        let missing = "say how many must be connected, with a check on `connected`";
+        (away > AWAY_MAX && value("cut")? >= 2.0 * count)
+            .then(|| HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing)))
+    });
+    flapping.collect()
+}
+
+/// The workloads that are slow from start to end, beside a saturated service, a long queue or a fault. Incident detection
+/// takes such a workload to be slow by design, because the run has no healthy part to compare with.
 fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[MetricValue]) -> Vec<HiddenOutage> {
     let measure = &replication.measure;
     let start = measure.run.steps.first().map_or(Time::ZERO, |step| step.end);
@@ -223,15 +248,25 @@ fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[Met
     let fault = measure.chaos.injections.iter().find(is_long);
     let fault = fault.map(|record| format!("the fault {} is active", layout.faults[usize::from(record.fault.0)]));
     let service = saturated(values, SATURATED).next().map(|service| format!("{service} is saturated"));
-    let Some(suspect) = fault.or(service) else { return Vec::new() };
+    let suspect = fault.or(service);
     let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow);
     let slow = workloads.filter(|((_, meter), log)| meter.threshold > log.objective.threshold);
-    let outage = slow.map(|((name, _), log)| {
+    let outage = slow.filter_map(|((name, _), log)| {
         let threshold = log.objective.threshold;
+        let suspect = suspect.clone().or_else(|| long_queue(values, QUEUEING * 1e3 * threshold.as_secs_f64()))?;
         let message = format!("requests of {name} take over {threshold} throughout the run, while {suspect}");
-        HiddenOutage::new(Some(Harm::Requests), name, message, Some(STATE_LATENCY))
+        Some(HiddenOutage::new(Some(Harm::Requests), name, message, Some(STATE_LATENCY)))
     });
     outage.collect()
+}
+
+/// Describes the longest wait for a worker, a connection or a lock, if all mean waits add up to `total_ms`.
+fn long_queue(values: &[MetricValue], total_ms: f64) -> Option<String> {
+    let is_wait = |own: &&MetricValue| own.metric.name.ends_with(WAIT_MEAN) || own.metric.name == "waited.mean";
+    let waits = values.iter().filter(is_wait);
+    let longest = waits.clone().max_by(|a, b| a.value.total_cmp(&b.value))?;
+    (waits.map(|own| own.value).sum::<f64>() >= total_ms)
+        .then(|| format!("they wait {:.0} ms for {}", longest.value, longest.metric.subject))
 }
 
 /// The services whose pods keep restarting without a fault.
