@@ -80,8 +80,8 @@ fn replacement(diagnostic: &Diagnostic) -> Option<String> {
     }
     let (near, _) = diagnostic.help.as_ref()?.strip_prefix("did you mean `")?.split_once('`')?;
     // The misspelt name may be only a part of a string, as in "web/get".
-    let mut named = diagnostic.message.split(['`', '"']).skip(1).step_by(2);
-    let wrong = named.find(|name| !name.is_empty() && underlined.contains(name))?;
+    let named = diagnostic.message.split(['`', '"']).skip(1).step_by(2);
+    let wrong = named.filter(|name| !name.is_empty() && underlined.contains(name)).last()?;
     let (before, after) =
         underlined.rsplit_once(wrong).filter(|(before, _)| before.ends_with('/')).or(underlined.split_once(wrong))?;
     Some(format!("{before}{near}{after}"))
