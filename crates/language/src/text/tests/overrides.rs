@@ -67,7 +67,7 @@ fn invalid_overrides_are_explained() {
     1 | servces.shop.replicas=3
       | ^^^^^^^ at servces
       |
-      = help: did you mean `services`? (known: name, duration, services, workloads, allow)
+      = help: did you mean `services`? (known: name, duration, services, workloads, allow, extends, defaults, params, set, environments, experiments, environment, experiment)
 
     error[E001]: unexpected field `replica` in `Service`
      --> --set:1:15
