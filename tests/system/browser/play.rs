@@ -128,6 +128,10 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
     let run = scratch.run(&["run", "shop-played-2.ron", "--format", "json", "--out", "out", "--threads", "1"]);
     let run: Value = serde_json::from_slice(&run.stdout).unwrap();
     assert_eq!(browser.texts("#hint"), [format!("Run complete. Digest {}", run["digest"].as_str().unwrap())]);
+    click(&browser, "#save-changes");
+    assert!(read("shop-played-3.ron").contains(r#"extends: "shop.ron""#));
+    let small = scratch.run(&["run", "shop-played-3.ron", "--format", "json", "--out", "out", "--no-report"]);
+    assert_eq!(serde_json::from_slice::<Value>(&small.stdout).unwrap()["digest"], run["digest"]);
     assert!(browser.texts("#journal")[0].contains("Scale shop to 7"), "the alert has reached the world");
 
     for (screen, scheme) in [(DESKTOP, "dark"), ((PHONE.1, PHONE.0), "light")] {
