@@ -23,6 +23,8 @@ pub struct Suite {
     pub verdict: Verdict,
     /// The tests, in the order of their files.
     pub tests: Vec<Outcome>,
+    /// The files that were not tested, because others only extend them.
+    pub extended: Vec<String>,
 }
 
 /// The outcome of one test.
@@ -126,8 +128,9 @@ impl Outcome {
 
 impl Suite {
     /// Collects the outcomes of `tests`.
-    pub fn new(tests: Vec<Outcome>) -> Suite {
-        Suite { verdict: tests.iter().map(|test| test.status.verdict()).fold(Verdict::Pass, Verdict::worse), tests }
+    pub fn new(tests: Vec<Outcome>, extended: Vec<String>) -> Suite {
+        let verdict = tests.iter().map(|test| test.status.verdict()).fold(Verdict::Pass, Verdict::worse);
+        Suite { verdict, tests, extended }
     }
 
     fn count(&self, status: Status) -> usize {
@@ -203,6 +206,10 @@ impl Suite {
             let _ = writeln!(text, "### {}: {}\n", plain(&test.name), test.status.words().0);
             text.extend(test.findings().iter().map(|finding| format!("- {}\n", plain(finding))));
             let _ = writeln!(text, "\n{}\n", plain(&test.command));
+        }
+        if !self.extended.is_empty() {
+            let files = plain(&self.extended[..self.extended.len().min(MARKDOWN_MAX.0)].join(", "));
+            let _ = writeln!(text, "These files are not tests, because others only extend them: {files}\n");
         }
         text.push_str("<details><summary>Tests</summary>\n\n| Test | Result | Replications |\n|---|---|---|\n");
         for test in self.tests.iter().take(MARKDOWN_MAX.1) {

@@ -3,6 +3,7 @@
 
 mod discover;
 mod execute;
+mod omissions;
 mod prepared;
 mod snapshot;
 mod watch;
@@ -56,6 +57,7 @@ impl Session<'_> {
         });
         ensure!(found.total > 0, "found no test; `gameday new service --out shop.ron` creates a scenario");
         ensure!(found.matching > 0, "none of the {} tests matches; `gameday test --list` has their names", found.total);
+        found.warnings.iter().for_each(|warning| console.warning(warning));
         let tests = found.tests;
         ensure!(!tests.is_empty(), "this shard has none of the {} tests; use fewer shards", found.matching);
         let mut errors = Vec::new();
@@ -88,8 +90,13 @@ impl Session<'_> {
             console.note("interrupted: repeat the command to resume");
             return Ok(Exit::Interrupted);
         };
-        let outcomes = tests.iter().zip(&judged).map(|(test, judged)| self.outcome(test, judged.as_ref()));
-        let suite = Suite::new(outcomes.collect::<anyhow::Result<_>>()?);
+        // An invalid file may extend others, which would then be taken for tests and get snapshots.
+        let updates = args.update && !is_invalid;
+        if args.update && is_invalid {
+            console.note("no snapshot was updated, because a file is invalid");
+        }
+        let outcomes = tests.iter().zip(&judged).map(|(test, judged)| self.outcome(test, judged.as_ref(), updates));
+        let suite = Suite::new(outcomes.collect::<anyhow::Result<_>>()?, found.bases);
         self.report(&suite, cells)?;
         let has = |status: Status| suite.tests.iter().any(|test| test.status == status);
         Ok(match FailOn::AnythingButPass.exit(suite.verdict, Exit::CheckFailed) {
@@ -109,7 +116,7 @@ impl Session<'_> {
         Ok(Cells { folder, simulator: Simulator::current() })
     }
 
-    fn outcome(&self, test: &Test, judged: Option<&Judged>) -> anyhow::Result<Outcome> {
+    fn outcome(&self, test: &Test, judged: Option<&Judged>, updates: bool) -> anyhow::Result<Outcome> {
         let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
         let recorded = judged.map(snapshot::text);
         if let Some(Judged { assessment, .. }) = judged {
@@ -124,7 +131,7 @@ impl Session<'_> {
             return Ok(outcome);
         }
         outcome.changes = snapshot::differences(test, recorded.as_deref(), self.args)?;
-        if self.args.update {
+        if updates {
             let action = snapshot::update(&test.snapshot, recorded.as_deref(), !outcome.changes.is_empty())?;
             action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));
             outcome.changes.clear();

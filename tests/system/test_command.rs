@@ -157,3 +157,28 @@ fn watching_runs_the_tests_again_when_an_extended_file_changes() {
     child.wait().unwrap();
     assert_eq!([first.unwrap(), second.unwrap()], ["4 tests: 4 passed", "4 tests: 0 passed, 4 failed"]);
 }
+
+#[test]
+fn a_failing_game_day_remains_a_test_when_another_file_extends_it() {
+    let scratch = project("extended-day");
+    scratch.write("crash.ron", r#"Scenario(extends: "web.ron", faults: [(what: Errors("50%"), when: At("10s"))])"#);
+    scratch.write("fix.ron", r#"Scenario(extends: "crash.ron", faults: Remove)"#);
+    let output = scratch.expect(99, "test --github-summary summary.md");
+    assert!(output.contains("FAIL  crash.ron") && output.contains("PASS  fix.ron"), "{output}");
+    assert!(scratch.read("summary.md").contains("others only extend them: web"));
+}
+
+#[test]
+fn what_no_test_covers_is_a_warning() {
+    let scratch = project("omissions");
+    let days = |more: &str| {
+        let peak = r#""peak": (workloads: { "users": (rate: "3/s") }, expect: Replace([(slo: "users", good: "9%")]))"#;
+        scratch.write("days.ron", &format!(r#"Scenario(extends: "web.ron", experiments: {{ {peak}, {more} }})"#));
+        scratch.expect(0, "test --filter days --filter typo")
+    };
+    let output = days("");
+    for warning in ["replaces the load of users", r#"replaces the check (slo: "users", good: "99%""#, "has `typo`"] {
+        assert!(output.contains(warning), "{output}");
+    }
+    assert!(!days(r#""baseline": ()"#).contains("every experiment"));
+}

@@ -12,6 +12,7 @@ use language::schema::Scenario;
 use language::text::{Diagnostics, Source};
 use rayon::prelude::*;
 
+use super::omissions;
 use super::prepared::{Index, Prepared};
 use super::snapshot::EXTENSION;
 use crate::args::TestArgs;
@@ -57,6 +58,8 @@ pub(super) struct Found {
     pub(super) matching: usize,
     /// The files that are not tests, because others only extend them.
     pub(super) bases: Vec<String>,
+    /// What the files or the options ask for, but no test covers.
+    pub(super) warnings: Vec<String>,
     /// The files that the tests read.
     pub(super) inputs: Vec<PathBuf>,
 }
@@ -81,19 +84,20 @@ pub(super) fn discover(args: &TestArgs, index: &Index) -> anyhow::Result<Found> 
     let mut inputs: Vec<PathBuf> = sources.iter().flatten().flat_map(Source::extended_files).collect();
     let extended: BTreeSet<PathBuf> = inputs.iter().map(|file| identity(file)).collect();
     let named: BTreeSet<PathBuf> = args.paths.iter().map(|path| identity(path)).collect();
-    let (mut tests, mut bases) = (Vec::new(), Vec::new());
+    let (mut tests, mut bases, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     for (file, source) in files.iter().zip(sources) {
-        let has_tests = |source: &Source| {
-            let has_overlays = source.combinations()[0].names().next().is_some();
-            (has_overlays || named.contains(&identity(file))) && is_complete(source)
-        };
-        if extended.contains(&identity(file)) && !source.as_ref().is_ok_and(has_tests) {
+        let is_test = |source: &Source| has_own_tests(source, named.contains(&identity(file)));
+        if extended.contains(&identity(file)) && !source.as_ref().is_ok_and(is_test) {
             bases.push(file.display().to_string());
         } else {
+            let omissions = source.iter().flat_map(omissions::of);
+            warnings.extend(omissions.map(|text| format!("{}: {text}", file.display())));
             tests.extend(tests_of(file, source.map_err(Diagnostics::from)));
         }
     }
     let total = tests.len();
+    let unmatched = args.filter.iter().filter(|text| tests.iter().all(|test| !test.name.contains(*text)));
+    warnings.extend(unmatched.map(|text| format!("no test has `{text}` in its name")));
     tests.extend(without_test(args, &tests)?);
     tests.retain(|test| is_selected(test, args));
     let matching = tests.len();
@@ -105,18 +109,23 @@ pub(super) fn discover(args: &TestArgs, index: &Index) -> anyhow::Result<Found> 
     if tests.iter().any(|test| test.subject.errors().is_some()) {
         tests.retain(|test| !matches!(test.subject, Subject::Deleted));
     }
-    Ok(Found { tests, total, matching, bases, inputs })
+    Ok(Found { tests, total, matching, bases, warnings, inputs })
 }
 
 fn identity(file: &Path) -> PathBuf {
     file.canonicalize().unwrap_or_else(|_| file.to_owned())
 }
 
-/// Whether a scenario has the required fields, in its first combination.
-fn is_complete(source: &Source) -> bool {
-    let has_all = |root: Item| ["name", "duration", "services", "workloads"].iter().all(|own| root.get(own).is_some());
-    let flat = source.clone().set_all(&source.combinations()[0].overrides());
-    flat.is_ok_and(|flat| Item::parse(&flat).is_ok_and(has_all))
+/// Whether a file that others extend is a test too. It must be complete, and either be named on the command line or
+/// describe more than a system at rest.
+fn has_own_tests(source: &Source, is_named: bool) -> bool {
+    let first = source.combinations().remove(0);
+    let flat = source.clone().set_all(&first.overrides()).ok();
+    flat.and_then(|flat| Item::parse(&flat).ok()).is_some_and(|root| {
+        let has_events = ["faults", "releases", "actions"].iter().any(|field| !root.all(field).is_empty());
+        ["name", "duration", "services", "workloads"].iter().all(|field| root.get(field).is_some())
+            && (is_named || has_events || first.names().next().is_some())
+    })
 }
 
 fn tests_of(file: &Path, source: Result<Source, Diagnostics>) -> Vec<Test> {
