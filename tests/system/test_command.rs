@@ -181,4 +181,9 @@ fn what_no_test_covers_is_a_warning() {
         assert!(output.contains(warning), "{output}");
     }
     assert!(!days(r#""baseline": ()"#).contains("every experiment"));
+    scratch.write(
+        "days.ron",
+        r#"Scenario(extends: "web.ron", environments: { "a": (set: { "workloads.*.rate": "3/s" }) })"#,
+    );
+    assert!(scratch.expect(0, "test").contains("the only environment replaces the load of users"));
 }

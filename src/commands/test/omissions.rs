@@ -1,4 +1,5 @@
-//! Finds the checks and loads of a scenario that none of its tests has, because every experiment replaces them.
+//! Finds the checks and loads of a scenario that none of its tests has, because every experiment or its only
+//! environment replaces them.
 
 use std::collections::BTreeSet;
 
@@ -8,26 +9,34 @@ use language::text::Source;
 
 /// A warning for each check or workload that is in no test of `source`.
 pub(super) fn of(source: &Source) -> BTreeSet<String> {
+    let (selection, combinations) = (source.selection(), source.combinations());
+    let groups = Vec::from_iter(combinations.chunk_by(|a, b| a.environment == b.environment));
     let mut warnings = BTreeSet::new();
-    if source.selection().experiment.is_some() {
-        return warnings;
-    }
-    let combinations = source.combinations();
-    for tests in combinations.chunk_by(|a, b| a.environment == b.environment).filter(|own| own[0].experiment.is_some())
-    {
+    for tests in &groups {
         let mut plain = tests[0].clone();
-        plain.experiment = None;
-        let mut untested = subjects(source, &plain);
-        for test in tests {
-            if !untested.is_empty() {
-                untested = &untested - &subjects(source, test);
-            }
+        plain.experiment.clone_from(&selection.experiment);
+        let advice = "so no test has it; add an experiment `\"baseline\": ()`";
+        warnings
+            .extend(untested(source, &plain, tests).map(|name| format!("every experiment replaces {name}, {advice}")));
+        // Among several environments, the values of the file are usually just placeholders.
+        if groups.len() == 1 && plain != selection {
+            let advice = "so no test has it; add an environment `\"default\": ()`";
+            let replaced = untested(source, &selection, &[plain]);
+            warnings.extend(replaced.map(|name| format!("the only environment replaces {name}, {advice}")));
         }
-        warnings.extend(untested.into_iter().map(|(name, _)| {
-            format!("every experiment replaces {name}, so no test has it; add an experiment `\"baseline\": ()`")
-        }));
     }
     warnings
+}
+
+/// The names of the checks and workloads of `plain` that none of `tests` has.
+fn untested(source: &Source, plain: &Combination, tests: &[Combination]) -> impl Iterator<Item = String> + use<> {
+    let mut untested = if tests.contains(plain) { BTreeSet::new() } else { subjects(source, plain) };
+    for test in tests {
+        if !untested.is_empty() {
+            untested = &untested - &subjects(source, test);
+        }
+    }
+    untested.into_iter().map(|(name, _)| name)
 }
 
 /// The name and the text of each check and workload in one combination. An invalid one has none.
