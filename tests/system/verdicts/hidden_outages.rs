@@ -320,3 +320,19 @@ fn clients_that_keep_losing_their_connections_need_a_check() {
     assert_eq!(run(&scratch, r#"--set expect=[(metric:"users.connected",above:100)]"#).0, "pass");
     assert_eq!(run(&scratch, r#"--set faults[0].when=At("1min")"#).0, "pass");
 }
+
+#[test]
+fn a_median_does_not_accept_one_outage_after_another() {
+    let scratch = scratch(
+        "recurring",
+        r#"services: {"web": (workers: None, endpoints: {"get": [Work("5ms")]})},
+        workloads: {"users": (to: "web/get", rate: "30/s")},
+        faults: [(what: Errors("100%"), when: Every(interval: "50s"), lasts: "10s")]"#,
+    );
+    let median = r#"--set expect=[(metric:"users.latency.p50",below:"1s")]"#;
+    for (what, harm) in [(r#"Errors("100%")"#, "fail"), (r#"Latency(delay:"2s")"#, "take over 1s")] {
+        let (verdict, message) = run(&scratch, &format!("{median} --set faults[0].what={what}"));
+        assert!(verdict == "inconclusive" && message.contains(&format!("of users {harm}, in ")), "{message}");
+    }
+    assert_eq!(run(&scratch, "--set expect[0].good=50%").0, "pass");
+}

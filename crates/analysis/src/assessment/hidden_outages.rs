@@ -37,14 +37,17 @@ const PAUSES_TO_END: f64 = 3.0;
 const LONG_FAULT: f64 = 2.0 / 3.0;
 /// The utilisation, in percent, at which slow responses are more likely to be queueing than design.
 const SATURATED: f64 = 95.0;
+/// This many incidents, which together harm this fraction of a workload's requests, need a check that accepts them.
+const RECURRING: (usize, f64) = (3, 0.1);
 /// Queueing explains slow responses if the mean waits add up to this fraction of the latency threshold.
-const QUEUEING: f64 = 0.25;
+const QUEUEING: f64 = 0.5;
 /// The fraction of the time that clients may spend disconnected after repeated disconnections, if no check limits it.
 const AWAY_MAX: f64 = 0.1;
 /// From the first fraction of invalid requests, a check must accept them. From the second, they are an outage.
 const INVALID: (f64, f64) = (0.01, 0.25);
 const STATE_INVALID: &str = "say how many may be, with a check on `invalid`";
 const LONGER_RUN: &str = "lengthen the run";
+const STATE_FAILURES: &str = "say how many may fail, with an SLO";
 const STATE_LATENCY: &str = "say how long they may take, with an SLO that has `within`";
 
 /// Something that is, or may be, broken at the end of a replication.
@@ -87,6 +90,7 @@ pub(super) fn detect(
         found.extend(slow_throughout(layout, replication, values));
     }
     found.extend(unchecked_rises(layout, replication, limits_latency));
+    found.extend(recurring_outages(layout, replication));
     found.extend(rejections(layout, replication));
     found.extend(crash_loops(layout, replication));
     found.extend(releases_without_pods(layout, replication));
@@ -155,7 +159,7 @@ fn unchecked_rises(layout: &Layout<'_>, replication: &Replication, limits_latenc
             lasting_rise(&mut meter.outcomes.iter().map(|own| (bad(own), own.all())), first)
         };
         if let Some(rate) = rise(|step| step.failed).filter(|_| log.objective.failure_budget.is_none()) {
-            add(format!("{} keep failing", part(rate)), Some("say how many may fail, with an SLO"));
+            add(format!("{} keep failing", part(rate)), Some(STATE_FAILURES));
         }
         let mut invalid = meter.steps.iter().map(|step| (step.invalid, step.ok + step.failed));
         if let Some(rate) = lasting_rise(&mut invalid, first).filter(|_| !limits_invalid(layout)) {
@@ -174,6 +178,31 @@ fn unchecked_rises(layout: &Layout<'_>, replication: &Replication, limits_latenc
         }
     }
     found
+}
+
+/// The workloads that recover from one incident after another, if no check limits the harm. A median does not.
+fn recurring_outages(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let measure = &replication.measure;
+    let mut checked = layout.scenario.expect.iter().filter_map(|expect| expect.metric.as_deref());
+    let limits_tail = checked.any(|name| name.contains("latency.") && !name.ends_with("p50"));
+    let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow);
+    let recurring = workloads.filter_map(|((name, meter), log)| {
+        let is_own =
+            |own: &&DegradedPeriod| own.harm() == Harm::Requests && (own.subject == *name || own.kind == "run");
+        let incidents = detect_incidents(layout, replication).iter().filter(is_own).count();
+        let total = |count: fn(&Outcomes) -> u64| meter.outcomes.iter().map(count).sum::<u64>() as f64;
+        let [failed, late] = [total(|own| own.failed), total(|own| own.late)].map(|own| own / total(Outcomes::all));
+        let (share, what, missing) = if failed >= RECURRING.1 && log.objective.failure_budget.is_none() {
+            (failed, "fail".to_owned(), STATE_FAILURES)
+        } else if late >= RECURRING.1 && log.objective.slow_budget == SlowBudget::Unstated && !limits_tail {
+            (late, format!("take over {}", meter.threshold), STATE_LATENCY)
+        } else {
+            return None;
+        };
+        let message = format!("{:.0}% of the requests of {name} {what}, in {incidents} incidents", 100.0 * share);
+        (incidents >= RECURRING.0).then(|| HiddenOutage::new(Some(Harm::Requests), name, message, Some(missing)))
+    });
+    recurring.collect()
 }
 
 fn limits_invalid(layout: &Layout<'_>) -> bool {
@@ -253,7 +282,10 @@ fn slow_throughout(layout: &Layout<'_>, replication: &Replication, values: &[Met
     let slow = workloads.filter(|((_, meter), log)| meter.threshold > log.objective.threshold);
     let outage = slow.filter_map(|((name, _), log)| {
         let threshold = log.objective.threshold;
-        let suspect = suspect.clone().or_else(|| long_queue(values, QUEUEING * 1e3 * threshold.as_secs_f64()))?;
+        // Under an open load, a bottleneck shows as a pile-up instead.
+        let users = layout.scenario.workloads[name].users.as_ref();
+        let queue = || users.and_then(|_| long_queue(values, QUEUEING * 1e3 * threshold.as_secs_f64()));
+        let suspect = suspect.clone().or_else(queue)?;
         let message = format!("requests of {name} take over {threshold} throughout the run, while {suspect}");
         Some(HiddenOutage::new(Some(Harm::Requests), name, message, Some(STATE_LATENCY)))
     });
