@@ -62,6 +62,7 @@ fn cli_subcommands_list_validate_and_run_custom_strategies() {
     std::fs::copy("shop.ron", folder.join("shop.ron")).unwrap();
     let set = "services.web.balancer=FillFirst(full:4)";
     let check = r#"expect=[(metric:"web.utilisation",below:"20%")]"#;
+    let healthy = "--set releases=[] --set services.web.error_rate=0%";
     for (arguments, code, expected) in [
         ("list balancer".to_owned(), 0, "Fills one replica after the other"),
         (format!("check shop.ron --set {set}"), 0, "ok"),
@@ -70,11 +71,7 @@ fn cli_subcommands_list_validate_and_run_custom_strategies() {
         (format!("run shop.ron --set {set} --no-report"), 0, "Digest"),
         (format!("compare shop.ron --set {set} --reps 2"), 0, "FillFirst"),
         (format!("sweep shop.ron --set {set} --param services.web.balancer.full=1,8 --reps 2"), 0, "full"),
-        (
-            format!("capacity shop.ron --set {set} --set releases=[] --set duration=10s --set {check} --reps 2"),
-            0,
-            "req/s",
-        ),
+        (format!("capacity shop.ron --set {set} {healthy} --set duration=10s --set {check} --reps 2"), 0, "req/s"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_my-strategies"));
         let output = command.current_dir(&folder).args(arguments.split(' ')).output().unwrap();
