@@ -40,6 +40,7 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
         ConditionKind::NoEffect => "a fault or action did not act",
         ConditionKind::Gap => "depends on something that is not modelled",
         ConditionKind::Calibration => "the scenario does not match its recording",
+        ConditionKind::Unknown => "depends on an unknown",
         _ => "the run was stopped early",
     }
 }
@@ -59,7 +60,7 @@ pub(crate) fn requirement(results: &Results, Condition { kind, harm, subject, ..
             let missed = results.missed().into_iter().find(|missed| missed.name == *subject);
             format!("the {} {subject} hits its target", missed.as_ref().map_or("fault", |missed| &missed.kind))
         }
-        ConditionKind::Gap => format!("the result does not depend on {subject}"),
+        ConditionKind::Gap | ConditionKind::Unknown => format!("the result does not depend on {subject}"),
         ConditionKind::Calibration => "the scenario matches its recording".to_owned(),
         _ => "the run comes to its end".to_owned(),
     }

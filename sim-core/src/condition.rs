@@ -32,6 +32,8 @@ pub enum ConditionKind {
     Calibration,
     /// The run did not reach its end.
     Incomplete,
+    /// The verdict changes within the range of an unknown.
+    Unknown,
 }
 
 impl ConditionKind {
@@ -45,6 +47,7 @@ impl ConditionKind {
         ConditionKind::Gap,
         ConditionKind::Calibration,
         ConditionKind::Incomplete,
+        ConditionKind::Unknown,
     ];
 
     /// The identifier in machine-readable output, such as "no_effect".
@@ -58,13 +61,17 @@ impl ConditionKind {
             ConditionKind::Gap => "gap",
             ConditionKind::Calibration => "calibration",
             ConditionKind::Incomplete => "incomplete",
+            ConditionKind::Unknown => "unknown",
         }
     }
 
     /// Whether the condition says that the scenario does not test what it should. The other kinds say how the simulated
     /// system behaved.
     pub const fn concerns_scenario(self) -> bool {
-        matches!(self, ConditionKind::NoEffect | ConditionKind::Gap | ConditionKind::Calibration)
+        matches!(
+            self,
+            ConditionKind::NoEffect | ConditionKind::Gap | ConditionKind::Calibration | ConditionKind::Unknown
+        )
     }
 }
 

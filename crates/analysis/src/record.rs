@@ -40,7 +40,8 @@ pub fn simulate(
     stop: &AtomicBool,
 ) -> Option<RunRecord> {
     let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, observer, progress, stop)?;
-    Some(RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, &finished, replication))
+    let record = RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, &finished, replication);
+    run::add_ranges(record, (&loaded.scenario, &loaded.inputs), replication, &|_| {}, &|_, _| {}, stop)
 }
 
 impl RunRecord {

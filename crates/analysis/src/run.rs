@@ -7,6 +7,7 @@
 //! objects rather than memory, so it is reached at the same point on every machine.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_engine::alerting::{self, Alerting, Control};
@@ -81,23 +82,38 @@ pub(crate) fn run_all(
     stop: &AtomicBool,
 ) -> Report {
     let seed = Seed::new(scenario.seed);
+    // The part of a replication's progress that is its run with the estimates of the unknowns.
+    let part = if scenario.open_unknowns(inputs).is_empty() { 1.0 } else { 0.5 };
     let replicate = |index| {
         // The first replication starts even after a stop request, so that there is something to report.
         (index == 0 || !stop.load(Ordering::Relaxed)).then(|| {
-            let advanced = |share, events| progress.advanced(index, share, events);
+            let advanced = |share: f64, events| progress.advanced(index, part * share, events);
             let setup = Setup { scenario, inputs, seed: seed.replication(index), prepare, stop };
             (index, setup.controlled(setup.replicate((), &advanced)))
         })
     };
     let mut kept: Vec<(u32, Finished)> = (0..scenario.replications).into_par_iter().filter_map(replicate).collect();
     let completed = kept.iter().filter(|(_, finished)| finished.is_complete).count();
-    let interrupted = completed < scenario.replications as usize;
+    let mut interrupted = completed < scenario.replications as usize;
     let overload = kept.iter().find_map(|(_, finished)| finished.overload.clone());
     // A partial replication is kept only if none is complete.
     kept.retain(|(index, finished)| if completed > 0 { finished.is_complete } else { *index == 0 });
     let layout = Layout::of(scenario);
-    let record = |(index, finished): &(u32, Finished)| RunRecord::new(&layout, inputs, finished, *index);
-    let mut records: Vec<RunRecord> = kept.par_iter().map(record).collect();
+    let record = |(index, finished): &(u32, Finished)| {
+        let record = RunRecord::new(&layout, inputs, finished, *index);
+        let furthest = std::cell::Cell::new(0.0_f64);
+        let advanced = |share: f64, _| {
+            furthest.set(furthest.get().max(share));
+            progress.advanced(*index, part + (1.0 - part) * furthest.get(), record.cell.events);
+        };
+        let whole = (part < 1.0 && !interrupted).then(|| record.clone());
+        match whole.map(|own| add_ranges(own, (scenario, inputs), *index, prepare, &advanced, stop)) {
+            Some(Some(whole)) => (whole, false),
+            stopped => (record, stopped.is_some()),
+        }
+    };
+    let (mut records, are_stopped): (Vec<RunRecord>, Vec<bool>) = kept.par_iter().map(record).unzip();
+    interrupted |= are_stopped.contains(&true);
     let assessment = match &kept[..] {
         // The end of a partial replication says nothing about recovery, so only its checks are assessed.
         [(_, partial)] if !partial.is_complete => {
@@ -132,6 +148,28 @@ pub(crate) fn replicate(
         None => setup.replicate((), &advanced),
     });
     (finished.is_complete || finished.overload.is_some()).then_some(finished)
+}
+
+/// Adds to the `record` of replication `index` what the scenario's unknowns can change. Returns `None` if `stop` ended
+/// one of those runs early.
+pub(crate) fn add_ranges(
+    mut record: RunRecord,
+    (scenario, inputs): (&Scenario, &Inputs),
+    index: u32,
+    prepare: &dyn Fn(&mut World),
+    advanced: &dyn Fn(f64, u64),
+    stop: &AtomicBool,
+) -> Option<RunRecord> {
+    let simulate = |scenario: &Scenario, inputs: &Inputs| {
+        let setup = Setup { scenario, inputs, seed: Seed::new(scenario.seed).replication(index), prepare, stop };
+        let finished = setup.controlled(setup.replicate((), advanced));
+        let is_whole = finished.is_complete || finished.overload.is_some();
+        let record = is_whole.then(|| RunRecord::new(&Layout::of(scenario), inputs, &finished, index))?;
+        record.evidence.map(Arc::unwrap_or_clone)
+    };
+    let evidence = Arc::unwrap_or_clone(record.evidence.take()?);
+    record.evidence = Some(Arc::new(evidence.with_ranges((scenario, inputs), index, &simulate)?));
+    Some(record)
 }
 
 /// Turns the cumulative progress of one replication into the increments that a study reports.

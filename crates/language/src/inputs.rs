@@ -138,6 +138,11 @@ impl Inputs {
         inputs
     }
 
+    /// Applies the `Set` actions of `scenario` to it again, after it has been edited.
+    pub(crate) fn follow(&mut self, scenario: &Scenario) {
+        self.changed = scenario.changed();
+    }
+
     /// The names of all alerts that could fire.
     pub fn alerts(&self) -> Vec<String> {
         self.watch.iter().flat_map(Watch::names).map(str::to_owned).collect()

@@ -44,6 +44,8 @@ mod scenario_template;
 pub mod schema;
 pub mod series;
 pub mod text;
+#[doc(hidden)]
+pub mod unknown_values;
 pub mod validate;
 
 pub use data_files::DataFiles;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use crate::codes::Code;
 use crate::composition::Composition;
 use crate::diagnostic::{Diagnostic, Location, count};
+use crate::path::{self, Path, Segment};
 use crate::suggest::closest;
 use crate::{outages, scan};
 
@@ -234,6 +235,18 @@ impl Source {
 
     pub(crate) fn file_lines(&self) -> Vec<Lines> {
         self.files.iter().map(|file| Lines::new(&file.text)).collect()
+    }
+
+    /// Whether an override has set the value at `path`, a part of it, or a value around it.
+    #[doc(hidden)]
+    pub fn has_override_at(&self, path: &str) -> bool {
+        let Ok(Path(wanted)) = Path::parse(path) else { return false };
+        let agrees = |(own, wanted): (&Segment, &Segment)| match (own, wanted) {
+            (Segment::Key(pattern), Segment::Key(name)) => path::matches(pattern, name),
+            _ => own == wanted,
+        };
+        let paths = self.arguments.iter().filter_map(|argument| Path::parse(argument.split_once('=')?.0.trim()).ok());
+        paths.into_iter().any(|Path(own)| own.iter().zip(&wanted).all(agrees))
     }
 
     /// Whether the byte `offset` of the text came from an override.

@@ -20,6 +20,7 @@ use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{Ending, Endings};
 use super::pile_up::PileUp;
+use super::unknown_ranges::RangeEvidence;
 use crate::metrics::check_samples::{self, CheckSample};
 use crate::metrics::harm::SUBJECT_KIND;
 use crate::metrics::{self, Replication};
@@ -51,6 +52,8 @@ pub struct Evidence {
     pub(super) gaps: Vec<ExposedGap>,
     pub(super) hidden_outages: Vec<HiddenOutage>,
     pub(super) pile_ups: Vec<PileUp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) ranges: Option<Box<RangeEvidence>>,
 }
 
 /// An incident of one replication.
@@ -152,6 +155,7 @@ impl Evidence {
             gaps: gap_exposure::exposed(layout, inputs, replication),
             hidden_outages,
             pile_ups,
+            ranges: None,
         }
     }
 }

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! A pass needs evidence: the scenario has a check, all checks pass, the faults acted, nothing was aborted, no incident
-//! is unrecovered, and the run exposed no gap of the model. docs/verdicts.md explains each condition.
+//! is unrecovered, the run exposed no gap of the model, and no unknown changes any of that. docs/verdicts.md explains each condition.
 
 mod checks;
 mod conditions;
@@ -14,6 +14,7 @@ mod gap_exposure;
 mod hidden_outages;
 mod incident_endings;
 mod pile_up;
+mod unknown_ranges;
 
 use std::sync::Arc;
 
@@ -23,6 +24,7 @@ use sim_core::results::{Check, Verdict};
 
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
+pub use self::unknown_ranges::End;
 
 /// The verdict on a scenario, with the checks and conditions that led to it. Only [`assess`] creates one.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -91,6 +93,13 @@ impl AssessedCheck {
 /// If there is no replication.
 pub fn assess(replications: &[&Evidence]) -> Assessment {
     assert!(!replications.is_empty(), "an assessment needs a replication");
+    let mut assessment = assess_estimates(replications);
+    unknown_ranges::widen(&mut assessment, replications);
+    assessment
+}
+
+/// Assesses replications with the values that their scenario has, whatever its unknowns.
+fn assess_estimates(replications: &[&Evidence]) -> Assessment {
     let checks = checks::assess(replications);
     let found = conditions::assess(replications);
     let is_objection =

@@ -44,12 +44,15 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use self::find_in_text::{Occurrence, occurrences};
+use crate::schema::UnknownRange;
 use crate::schema::allow::ALLOW;
 use crate::schema::gaps::NOT_MODELLED;
+use crate::schema::service_role::ROLE;
+use crate::schema::unknowns::UNKNOWNS;
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
-const SETTINGS: &[&dyn Declaration] = &[&ALLOW, &NOT_MODELLED, &WHOLE];
+const SETTINGS: &[&dyn Declaration] = &[&ALLOW, &NOT_MODELLED, &UNKNOWNS, &ROLE, &WHOLE];
 
 /// Extends a `Slow` fault to its target's `Sleep` steps.
 const WHOLE: Setting<bool> = Setting::new(
@@ -107,7 +110,7 @@ struct Field {
 enum Role {
     /// The setting changes the simulation, so it cannot be left out.
     Simulation,
-    /// The setting only relaxes the verdict, so it is safe to leave out.
+    /// The setting does not change the simulation, so it can be left out.
     Verdict,
     /// The owner has a field of this name, which reads a part of the value.
     Details,
@@ -126,7 +129,7 @@ impl<T> Setting<T> {
         Setting { field: Field { owner, path, description, role: Role::Simulation }, value: PhantomData }
     }
 
-    /// Declares that the setting only relaxes the verdict. `Scenario::from_source` then skips it.
+    /// Declares that the setting does not change the simulation. `Scenario::from_source` then skips it.
     pub(crate) const fn of_verdict(mut self) -> Setting<T> {
         self.field.role = Role::Verdict;
         self
@@ -209,6 +212,11 @@ impl Extensions {
         self.values.retain(|(owner, _), _| below(owner, path).is_none());
     }
 
+    /// Removes the value of `setting` in the struct at the path `owner`.
+    pub(crate) fn unset<T>(&mut self, setting: &Setting<T>, owner: &str) {
+        self.values.remove(&(owner.to_owned(), setting.field.path));
+    }
+
     /// Copies the values in and below the struct at the path `from` to the one at `to`.
     pub fn copy(&mut self, from: &str, to: &str) {
         for ((owner, setting), entry) in self.values.clone() {
@@ -232,7 +240,18 @@ impl Extensions {
             let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
             values.insert((owner, setting.field().path), Entry { parsed, text: source.text()[value].to_owned() });
         }
-        Ok(Extensions { values })
+        let mut extensions = Extensions { values };
+        extensions.settle_overridden_unknowns(source);
+        Ok(extensions)
+    }
+
+    /// Drops the range of each setting that an override has given a value, as `capacity` does with the load.
+    fn settle_overridden_unknowns(&mut self, source: &Source) {
+        let Some(mut unknowns) = self.get(&UNKNOWNS, "").cloned() else { return };
+        unknowns
+            .retain(|_, own| !matches!(&own.range, UnknownRange::Setting { path, .. } if source.has_override_at(path)));
+        let entry = self.values.get_mut(&(String::new(), UNKNOWNS.field.path));
+        entry.into_iter().for_each(|entry| entry.parsed = Arc::new(std::mem::take(&mut unknowns)));
     }
 
     /// Inserts these extension values into `text`, the output of [`Scenario::written`](crate::schema::Scenario) for the

@@ -22,11 +22,15 @@ mod pipeline;
 mod prometheus_names;
 mod release;
 mod routing;
+pub(crate) mod service_role;
 mod stateful_set;
 mod steps;
+pub(crate) mod unknowns;
 
 pub use self::allow::Allowance;
 pub use self::gaps::{Exposure, Gap};
+pub use self::service_role::ServiceRole;
+pub use self::unknowns::{Unknown, UnknownRange};
 pub use actions::Action;
 pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
 pub use chaos::{Fault, InjectionSpec, SteadyState, Target};

@@ -90,7 +90,7 @@ impl Scenario {
     /// # Errors
     ///
     /// The message for the first invalid path, or for the first value of the wrong type.
-    pub(super) fn with(&self, values: &[String]) -> Result<Scenario, String> {
+    pub(crate) fn with(&self, values: &[String]) -> Result<Scenario, String> {
         let sections = Sections::from_overrides(values);
         let mut excerpt = self.clone();
         // Apply the overrides to the serialised scenario. Unlike the original file, it includes all defaults, so an

@@ -44,6 +44,7 @@ mod stateful_sets;
 mod steps;
 mod stream_consumer_parallelism;
 mod trigger_dependencies;
+mod unknowns;
 mod unused_error_statuses;
 mod workloads;
 
@@ -113,6 +114,7 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     check.expectations();
     check.allowances();
     check.task();
+    check.unknowns();
     simulator_memory_limits::truncated(check.problems)
 }
 

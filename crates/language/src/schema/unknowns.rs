@@ -1,0 +1,97 @@
+//! Schema of `unknowns`: the properties of the real system of which only a plausible range is known.
+
+use indexmap::IndexMap;
+use schema_derive::JsonSchema;
+use serde::Deserialize;
+
+use super::Scenario;
+use crate::extensions::Setting;
+use crate::inputs::Inputs;
+
+pub(crate) const UNKNOWNS: Setting<IndexMap<String, Unknown>> = Setting::new(
+    "Scenario",
+    "unknowns",
+    "Properties of the real system of which only a range is known, by name. The values in the scenario are the \
+     estimate. A run passes or fails only if it does so across all ranges. Delete an entry once you have measured it. \
+     Default: none.",
+)
+.of_verdict();
+
+/// A property of the real system of which only a range is known.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Unknown {
+    /// What varies, and how far.
+    pub range: UnknownRange,
+    /// Why the range is plausible. Default: no reason.
+    #[serde(default)]
+    pub basis: Option<String>,
+    /// How to find the real value. An inconclusive run prints it. Default: no advice.
+    #[serde(default)]
+    pub measure: Option<String>,
+}
+
+/// What an unknown varies, and the ends of its range.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub enum UnknownRange {
+    /// One setting of the composed scenario, as in `Setting(path: "services.web.pod.startup", best: "5s", worst: "2min")`.
+    /// It is settled if `--set` or a command gives that setting a value.
+    Setting {
+        /// The path of the setting, as for `--set`.
+        path: String,
+        /// The most favourable value, as for `--set`.
+        best: String,
+        /// The least favourable value.
+        worst: String,
+    },
+    /// The cores of one machine that all services share. It is settled once the scenario has `nodes`.
+    HostCores {
+        /// The fewest cores.
+        low: u32,
+        /// The most cores.
+        high: u32,
+    },
+    /// A factor on the time of every `Work` and `Sleep` step.
+    ServiceTime {
+        /// The lowest factor.
+        low: f64,
+        /// The highest factor.
+        high: f64,
+    },
+    /// A factor on the time of the `Work` steps of one service.
+    CpuTime {
+        /// The service.
+        of: String,
+        /// The lowest factor.
+        low: f64,
+        /// The highest factor.
+        high: f64,
+    },
+    /// The number of times in a row that each step which calls a service is run. The calls share its service time.
+    Calls {
+        /// The service that is called.
+        to: String,
+        /// The fewest calls.
+        low: u32,
+        /// The most calls.
+        high: u32,
+    },
+}
+
+impl Inputs {
+    /// The entries of `unknowns`.
+    pub(crate) fn unknowns(&self) -> impl Iterator<Item = (&String, &Unknown)> {
+        self.extensions.get(&UNKNOWNS, "").into_iter().flatten()
+    }
+}
+
+impl Scenario {
+    /// The entries of `unknowns` that the scenario has not settled, with their names.
+    pub fn open_unknowns<'a>(&self, inputs: &'a Inputs) -> Vec<(&'a String, &'a Unknown)> {
+        let is_settled = |own: &Unknown| matches!(own.range, UnknownRange::HostCores { .. }) && !self.nodes.is_empty();
+        inputs.unknowns().filter(|(_, own)| !is_settled(own)).collect()
+    }
+}

@@ -1,0 +1,225 @@
+//! Lists the values that an [unknown](crate::schema::Unknown) can take, and builds the scenario that has one of them.
+
+use gameday_syntax::tree::Item;
+use sim_core::dist::Distribution;
+use sim_core::{Cores, SimDuration};
+
+use crate::inputs::Inputs;
+use crate::schema::unknowns::UNKNOWNS;
+use crate::schema::{Scenario, Step, UnknownRange, split_reference};
+use crate::validate;
+
+/// The name of the node pool that stands for the one machine of a system.
+pub const HOST: &str = "host";
+/// The CPU request of each pod on the host, in millicores. Containers have equal weights, and any number of them fits.
+const HOST_REQUEST_MILLI: u64 = 1;
+/// The number of steps into which a range is divided.
+const STEPS: u32 = 32;
+
+/// The node pool of a host with `cores`, in RON. Its memory is not a limit.
+pub fn host_pool(cores: u32) -> String {
+    format!(r#"(count: 1, cpu: "{cores}", memory: "1024GiB", pods: 1000)"#)
+}
+
+/// Gives each service without a CPU request that of a container, if the scenario's only node pool is the [`HOST`].
+pub fn place_on_host(scenario: &mut Item) {
+    if !matches!(scenario.all("nodes"), [only] if only.name == HOST) {
+        return;
+    }
+    for service in scenario.at_mut(&["services"]).into_iter().flat_map(Item::members_mut) {
+        if service.bracket().is_some() && service.at(&["pod", "cpu"]).is_none() {
+            service.entry("pod", "()").set("cpu", Item::string(&Cores::milli(HOST_REQUEST_MILLI).to_string()));
+        }
+    }
+}
+
+impl UnknownRange {
+    /// What varies, as a noun phrase.
+    pub fn subject(&self) -> String {
+        match self {
+            UnknownRange::Setting { path, .. } => format!("`{path}`"),
+            UnknownRange::HostCores { .. } => "the number of cores of the host".to_owned(),
+            UnknownRange::ServiceTime { .. } => "the factor on all service times".to_owned(),
+            UnknownRange::CpuTime { of, .. } => format!("the factor on the CPU time of {of}"),
+            UnknownRange::Calls { to, .. } => format!("the number of calls to {to} in a row"),
+        }
+    }
+
+    /// Values from the most favourable end of the range to the other. There is at least one.
+    pub fn values(&self) -> Vec<String> {
+        let counts = |best: u32, worst: u32| between(best.into(), worst.into(), &|value| format!("{value:.0}"));
+        match self {
+            UnknownRange::Setting { best, worst, .. } => settings_between(best, worst),
+            UnknownRange::HostCores { low, high } => counts(*high, *low),
+            UnknownRange::Calls { low, high, .. } => counts(*low, *high),
+            UnknownRange::ServiceTime { low, high } | UnknownRange::CpuTime { low, high, .. } => {
+                between(*low, *high, &rounded)
+            }
+        }
+    }
+
+    /// The words that put a limit on the value from the unfavourable side.
+    pub fn limit_words(&self) -> &'static str {
+        match self {
+            UnknownRange::HostCores { .. } => "at least",
+            UnknownRange::Setting { .. } => "no worse than",
+            _ => "at most",
+        }
+    }
+
+    fn apply(&self, value: &str, scenario: &mut Scenario) -> Result<(), String> {
+        let number = || value.parse::<f64>().map_err(|_| format!("{value} is not a number"));
+        match self {
+            UnknownRange::Setting { path, .. } => *scenario = scenario.with(&[format!("{path}={value}")])?,
+            UnknownRange::HostCores { .. } => {
+                *scenario = scenario.with(&[format!("nodes.{HOST}={}", host_pool(number()? as u32))])?;
+                scenario.services.values_mut().for_each(|own| own.pod.cpu = Some(Cores::milli(HOST_REQUEST_MILLI)));
+            }
+            UnknownRange::ServiceTime { .. } => scale_times(scenario, None, number()?, true)?,
+            UnknownRange::CpuTime { of, .. } => scale_times(scenario, Some(of), number()?, false)?,
+            UnknownRange::Calls { to, .. } => {
+                let times = number()?;
+                edit_steps(scenario, None, &mut |steps| {
+                    let is_call = |step: &Step| step.calls().iter().any(|call| split_reference(&call.to).0 == to);
+                    let copies = |step: Step| vec![step.clone(); if is_call(&step) { times as usize } else { 1 }];
+                    *steps = std::mem::take(steps).into_iter().flat_map(copies).collect();
+                });
+                // Requests that come straight from clients must not get faster.
+                let mut targets = scenario.workloads.values().flat_map(|workload| workload.targets());
+                if !targets.any(|(_, target)| split_reference(target).0 == to) {
+                    scale_times(scenario, Some(to), 1.0 / times, true)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The scenario in which some unknowns have the given values, and the others their estimates. It has no unknowns.
+///
+/// # Errors
+///
+/// The first reason why that scenario is invalid.
+pub fn assume(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    values: &[(&UnknownRange, &str)],
+) -> Result<(Scenario, Inputs), String> {
+    let (mut scenario, mut inputs) = (scenario.clone(), inputs.clone());
+    inputs.extensions.unset(&UNKNOWNS, "");
+    if values.is_empty() {
+        return Ok((scenario, inputs));
+    }
+    values.iter().try_for_each(|(range, value)| range.apply(value, &mut scenario))?;
+    inputs.follow(&scenario);
+    if let Some(problem) = validate::validate(&scenario, &inputs).into_iter().next() {
+        return Err(format!("{} (at {})", problem.message, problem.path));
+    }
+    scenario.fill_in();
+    Ok((scenario, inputs))
+}
+
+/// The distinct texts of values from `best` to `worst`. They differ by equal factors, unless an end is zero.
+fn between(best: f64, worst: f64, text: &dyn Fn(f64) -> String) -> Vec<String> {
+    let value = |step: u32| {
+        let share = f64::from(step) / f64::from(STEPS);
+        if best * worst > 0.0 { best * libm::pow(worst / best, share) } else { best + share * (worst - best) }
+    };
+    let mut values: Vec<String> = (0..=STEPS).map(|step| text(value(step))).collect();
+    values.dedup();
+    values
+}
+
+/// `value` with three significant digits.
+fn rounded(value: f64) -> String {
+    format!("{value:.2e}").parse::<f64>().unwrap_or(value).to_string()
+}
+
+/// The values of a setting. There are some between the ends if both are durations, or numbers with the same unit.
+fn settings_between(best: &str, worst: &str) -> Vec<String> {
+    fn split(text: &str) -> Option<(f64, &str)> {
+        let (number, unit) =
+            text.split_at(text.find(|own: char| !own.is_ascii_digit() && own != '.').unwrap_or(text.len()));
+        Some((number.parse().ok()?, unit))
+    }
+    let seconds = |text: &str| text.parse::<SimDuration>().ok().map(SimDuration::as_secs_f64);
+    let is_whole = |text: &str| text.parse::<u64>().is_ok();
+    let values = match (split(best).zip(split(worst)), seconds(best).zip(seconds(worst))) {
+        (Some(((from, _), (to, _))), _) if is_whole(best) && is_whole(worst) => {
+            between(from, to, &|value| format!("{value:.0}"))
+        }
+        (Some(((from, unit), (to, other))), _) if unit == other => {
+            between(from, to, &|value| format!("{}{unit}", rounded(value)))
+        }
+        (_, Some((from, to))) => between(from, to, &|value| format!("{}s", rounded(value))),
+        _ => Vec::new(),
+    };
+    let inner = values.get(1..values.len().saturating_sub(1)).unwrap_or_default();
+    [&[best.to_owned()], inner, &[worst.to_owned()]].concat()
+}
+
+/// Calls `edit` for every list of steps in one service, or in all.
+fn edit_steps(scenario: &mut Scenario, service: Option<&String>, edit: &mut dyn FnMut(&mut Vec<Step>)) {
+    fn visit(steps: &mut Vec<Step>, edit: &mut dyn FnMut(&mut Vec<Step>)) {
+        for step in steps.iter_mut() {
+            match step {
+                Step::Branch(ways) | Step::ByDifficulty { ways, .. } => {
+                    ways.iter_mut().for_each(|way| visit(&mut way.steps, edit));
+                }
+                Step::ByLength(ways) => ways.iter_mut().for_each(|way| visit(&mut way.steps, edit)),
+                Step::Use(usage) => visit(&mut usage.steps, edit),
+                _ => {}
+            }
+        }
+        edit(steps);
+    }
+    let services = scenario.services.iter_mut().filter(|(name, _)| service.is_none_or(|wanted| wanted == *name));
+    services.flat_map(|(_, own)| own.endpoints.values_mut()).for_each(|steps| visit(steps, edit));
+}
+
+fn scale_times(scenario: &mut Scenario, service: Option<&String>, factor: f64, has_waits: bool) -> Result<(), String> {
+    let mut is_scaled = true;
+    edit_steps(scenario, service, &mut |steps| {
+        for step in steps {
+            is_scaled &= match step {
+                Step::Work(time) => scale(time, factor),
+                Step::Sleep(time) if has_waits => scale(time, factor),
+                step => *step != Step::RecordedWork,
+            };
+        }
+    });
+    is_scaled.then_some(()).ok_or_else(|| "times that are read from a file cannot be scaled".to_owned())
+}
+
+/// Multiplies the values of a distribution by `factor`. Returns false if that is not possible.
+fn scale(distribution: &mut Distribution, factor: f64) -> bool {
+    let times = match distribution {
+        Distribution::Constant(mean)
+        | Distribution::Exponential { mean }
+        | Distribution::LogNormal { mean, .. }
+        | Distribution::Gamma { mean, .. }
+        | Distribution::Weibull { mean, .. } => vec![mean],
+        Distribution::Uniform { low, high } => vec![low, high],
+        Distribution::Normal { mean, sd } => vec![mean, sd],
+        Distribution::Pareto { low, high, .. } => std::iter::once(low).chain(high).collect(),
+        Distribution::Mixture(parts) => return parts.iter_mut().all(|(_, part)| scale(part, factor)),
+        Distribution::Empirical { .. } => return false,
+    };
+    times.into_iter().for_each(|time| *time = time.scale(factor));
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_has_values_between_its_ends_if_they_are_quantities() {
+        assert_eq!(settings_between("4", "1"), ["4", "3", "2", "1"]);
+        assert_eq!(settings_between("RoundRobin", "Random"), ["RoundRobin", "Random"]);
+        for (best, worst, middle) in [("10/s", "1000/s", "100/s"), ("15s", "1min", "30s"), ("0%", "10%", "5%")] {
+            let values = settings_between(best, worst);
+            assert_eq!([&values[0], &values[16], &values[32]], [best, middle, worst]);
+        }
+    }
+}

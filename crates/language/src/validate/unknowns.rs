@@ -1,0 +1,42 @@
+//! Validates `unknowns`. The scenario must be valid at both ends of each range.
+
+use super::Check;
+use crate::schema::UnknownRange;
+use crate::text::key;
+use crate::unknown_values::assume;
+
+/// The highest factor or count in a range.
+const HIGH_MAX: f64 = 1_000.0;
+const UNKNOWNS_MAX: usize = 100;
+
+impl Check<'_> {
+    pub(super) fn unknowns(&mut self) {
+        let (scenario, inputs) = (self.scenario, self.inputs);
+        let unknowns = scenario.open_unknowns(inputs);
+        self.at_most("unknowns", "unknowns", unknowns.len(), UNKNOWNS_MAX);
+        for (name, unknown) in unknowns {
+            let path = format!("unknowns.{}.range", key(name));
+            if let UnknownRange::CpuTime { of: service, .. } | UnknownRange::Calls { to: service, .. } = &unknown.range
+            {
+                self.named(&path, "service", service, &scenario.services);
+            }
+            let ends = match unknown.range {
+                UnknownRange::HostCores { low, high } | UnknownRange::Calls { low, high, .. } => {
+                    Some((f64::from(low), f64::from(high)))
+                }
+                UnknownRange::ServiceTime { low, high } | UnknownRange::CpuTime { low, high, .. } => Some((low, high)),
+                UnknownRange::Setting { .. } => None,
+            };
+            if ends.is_some_and(|(low, high)| !(low > 0.0 && low <= high && high <= HIGH_MAX)) {
+                self.invalid(&path, format!("`low` must be above 0, and `high` must be from `low` to {HIGH_MAX}"));
+            }
+            let values = if self.problems.is_empty() { unknown.range.values() } else { Vec::new() };
+            let mut ends = values.first().into_iter().chain(values.last());
+            let error =
+                |value: &String| Some((value.clone(), assume(scenario, inputs, &[(&unknown.range, value)]).err()?));
+            if let Some((value, error)) = ends.find_map(error) {
+                self.invalid(&path, format!("the scenario is invalid with the value {value}: {error}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Tests that no command passes or fails on an unknown.
+
+use serde_json::Value;
+
+use super::{json, run_suggested};
+use crate::support::scratch::Scratch;
+
+/// A request takes 40 ms of CPU time, so one core serves 25 req/s. The workers of `web` would serve 200 req/s.
+fn scratch(name: &str, range: &str) -> Scratch {
+    let text = format!(
+        r#"Scenario(
+    name: "s",
+    duration: "1min",
+    services: {{
+        "web": (replicas: 2, workers: 4, endpoints: {{ "get": [Work(LogNormal(mean: "30ms", cv: 0.3)), Call(to: "db")] }}),
+        "db": (workers: None, endpoints: {{ "read": [Work("10ms")] }}),
+    }},
+    workloads: {{ "users": (to: "web/get", rate: "60/s", policies: [Timeout("2s")]) }},
+    expect: [(slo: "users", good: "99%", within: "1s")],
+    unknowns: {{
+        "idle": (range: CpuTime(of: "db", low: 0.99, high: 1.01)),
+        "it": (range: {range}, measure: "look it up"),
+    }},
+)"#
+    );
+    Scratch::new(&format!("unknowns-{name}"), "s.ron", &text)
+}
+
+const HOST: &str = "HostCores(low: 1, high: 64)";
+
+/// The verdict of a run, and the message of its unknown.
+fn run(scratch: &Scratch, options: &str) -> (String, String) {
+    let (_, summary) = json(scratch, format!("run s.ron --no-report {options}").trim_end());
+    let unknown = summary["conditions"].as_array().into_iter().flatten().find(|own| own["kind"] == "unknown");
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    (text(&summary["verdict"]), unknown.map(|own| text(&own["message"])).unwrap_or_default())
+}
+
+#[test]
+fn a_run_is_decided_only_if_it_is_across_the_ranges() {
+    let scratch = scratch("host", HOST);
+    let at = |rate: u32| run(&scratch, &format!("--set workloads.users.rate={rate}/s"));
+    assert_eq!(at(5), ("pass".to_owned(), String::new()));
+    assert_eq!(at(400), ("fail".to_owned(), String::new()));
+    let message = "the checks hold if the number of cores of the host is at least 3, and it may be 1";
+    assert_eq!(at(56), ("inconclusive".to_owned(), message.to_owned()));
+    let nodes = r#"--set nodes={"n":(count:1,cpu:"16",memory:"1GiB")}"#;
+    assert_eq!(run(&scratch, nodes).0, "pass");
+}
+
+#[test]
+fn the_metrics_are_those_of_the_estimates() {
+    let scratch = scratch("digest", HOST);
+    let digest = |options: &str| json(&scratch, &format!("run s.ron --no-report {options}")).1["digest"].clone();
+    assert_eq!(digest("--threads 1"), digest("--set unknowns={}"));
+}
+
+#[test]
+fn a_failure_that_a_range_could_avoid_is_inconclusive() {
+    let scratch = scratch("failure", r#"Setting(path: "services.web.workers", best: "8", worst: "1")"#);
+    assert_eq!(run(&scratch, "--set services.*.workers=1").0, "fail", "an override settles the range");
+    scratch.replace("s.ron", "workers: 4", "workers: 1");
+    let (verdict, message) = run(&scratch, "");
+    assert!(verdict == "inconclusive" && message.contains("no worse than 2"), "{verdict}: {message}");
+    scratch.expect(0, "run s.ron --no-report");
+    scratch.replace("s.ron", "workers: 1", "workers: 4");
+    // Ends that are the wrong way round do not give a pass.
+    scratch.replace("s.ron", r#"best: "8", worst: "1""#, r#"best: "1", worst: "8""#);
+    assert_eq!(run(&scratch, "").0, "inconclusive");
+}
+
+#[test]
+fn guessed_calls_matter_only_if_their_callee_is_further_away() {
+    let scratch = scratch("calls", r#"Calls(to: "db", low: 1, high: 30)"#);
+    assert_eq!(run(&scratch, "").0, "pass");
+    let far = r#"--set faults=[(what:Latency(delay:"20ms"),target:(service:"db"),when:At("0s"))]"#;
+    for step in [r#"Call(to:"db")"#, r#"All([(to:"db")])"#] {
+        let (verdict, message) = run(&scratch, &format!("{far} --set services.web.endpoints.get[1]={step}"));
+        assert!(
+            verdict == "inconclusive" && message.contains("calls to db in a row is at most"),
+            "{verdict}: {message}"
+        );
+    }
+}
+
+#[test]
+fn no_gate_passes_on_an_unknown() {
+    let scratch = scratch("gates", HOST);
+    assert!(scratch.expect(99, "test s.ron").contains("at least 3"));
+    scratch.expect(0, "snapshot s.ron --update");
+    for command in [
+        "sweep s.ron --param services.web.workers=4,5 --reps 2",
+        "compare s.ron --set services.web.workers=5 --reps 2",
+        "snapshot s.ron",
+        "advise s.ron --runs 20",
+        "capacity s.ron --reps 2 --ci-width 20%",
+        "capacity s.ron --for 1x --reps 2 --ci-width 20%",
+    ] {
+        let (code, output) = json(&scratch, &format!("{command} --fail-on-inconclusive"));
+        assert!(code != 0 && output["verdict"] == "inconclusive", "{command}: {code}, {}", output["verdict"]);
+    }
+}
+
+#[test]
+fn capacity_has_the_range_of_the_unknowns_and_the_utilisation_law() {
+    let scratch = scratch("capacity", HOST);
+    let command = "capacity s.ron --reps 4 --ci-width 10%";
+    let (_, found) = json(&scratch, command);
+    let rate = |value: &Value| value.as_f64().unwrap();
+    assert!((15.0..25.0).contains(&rate(&found["max_rate_low"])) && rate(&found["max_rate_high"]) > 170.0, "{found}");
+    assert_eq!(found["widest_unknown"]["name"], "it");
+    assert!((23.0..27.0).contains(&rate(&found["utilisation_bound_low"]["rate"])), "{found}");
+    assert_eq!(run_suggested(&scratch, command), Some(0));
+}
+
+#[test]
+fn an_invalid_range_is_an_error() {
+    for (range, message) in [
+        ("HostCores(low: 0, high: 4)", "`low` must be above 0"),
+        ("ServiceTime(low: 2.0, high: 1.0)", "`high` must be from `low`"),
+        (r#"Calls(to: "bd", low: 1, high: 3)"#, "unknown service"),
+        (r#"Setting(path: "services.web.wrokers", best: "8", worst: "1")"#, "invalid with the value 8"),
+        (r#"Setting(path: "services.web.workers", best: "8", worst: "0")"#, "invalid with the value 0"),
+    ] {
+        let output = scratch("invalid", range).expect(3, "check s.ron");
+        assert!(output.contains(message), "{output}");
+    }
+}
+
+#[test]
+fn a_range_of_the_load_does_not_hide_the_other_ranges_from_capacity() {
+    let scratch = scratch("load", r#"Setting(path: "workloads.users.rate", best: "1/s", worst: "5/s")"#);
+    scratch.replace("s.ron", r#"CpuTime(of: "db", low: 0.99, high: 1.01)"#, "ServiceTime(low: 1.0, high: 2.0)");
+    let (_, found) = json(&scratch, "capacity s.ron --reps 2 --ci-width 10%");
+    assert!(found["recommended"]["rate"].as_f64().unwrap() < 105.0, "{found}");
+}
