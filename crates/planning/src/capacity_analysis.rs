@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use gameday_analysis::assessment::AssessedCheck;
+use sim_core::condition::ConditionKind;
 use sim_core::results::Verdict;
 
 use crate::capacity_loss::{Loss, MEASURED_MAX, SETTLING};
@@ -14,8 +15,8 @@ use crate::results::{Capacity, CurvePoint, Guesses, Status};
 use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::variant_results::Trial;
-use crate::variant_runner::{Error, Halt, Runner, TrialRunner};
-use crate::{bottleneck, guess_sensitivity, guessed_values, overload_recovery, sizing};
+use crate::variant_runner::{Assumed, Error, Halt, Runner, TrialRunner};
+use crate::{bottleneck, guess_sensitivity, guessed_values, load_limit_range, overload_recovery, sizing};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
@@ -58,12 +59,14 @@ impl Question {
         };
         drop_invalid_losses(&mut system, &mut capacity.notes)?;
         capacity.notes.extend(assumptions(&system));
-        let today =
-            trial_runner.run(&self.template, &[Vec::new()], INITIAL_REPLICATIONS).map(|mut trials| trials.remove(0));
+        // The searches use the estimates of the unknowns. Only the interval and the recommendation cover their ranges.
+        let today = || trial_runner.run(&self.template, &[Vec::new()], INITIAL_REPLICATIONS);
+        let today = trial_runner.assuming(Assumed::ESTIMATES, today).map(|mut trials| trials.remove(0));
         if let Some(error) = today.as_ref().ok().and_then(|today| unsuitable(&load, today)) {
             return Err(Error::Unsuitable(error));
         }
-        match today.and_then(|today| CapacityAnalysis::new(&system, today).fill(&mut capacity)) {
+        let fill = || CapacityAnalysis::new(&system, today?).fill(&mut capacity);
+        match trial_runner.assuming(Assumed::ESTIMATES, fill) {
             Err(Halt::Store(error)) => return Err(Error::Store(error)),
             Err(Halt::Stopped) => capacity.stopped_early = true,
             Ok(()) => {}
@@ -157,20 +160,9 @@ impl<'a> CapacityAnalysis<'a> {
             _ => None,
         };
         if let Some(limit) = &limit {
+            let worst = self.widen(limit, capacity)?;
             if let Some(low) = limit.low.filter(|_| system.question.target.is_none()) {
-                let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
-                let mut low =
-                    if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
-                let mut outcome = system.test(&Point::new(low, &[]), limit.replications)?;
-                // The interval of the limit follows from the checks, so a condition can still fail at its lower end.
-                for _ in 0..BACK_OFF.1 {
-                    if outcome.trial.assessment.verdict() == Verdict::Fail {
-                        low *= BACK_OFF.0;
-                        outcome = system.test(&Point::new(low, &[]), limit.replications)?;
-                    }
-                }
-                capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
-                capacity.recommended = Some(system.recommend(&outcome, low * self.unit_rate(&limit.below)));
+                self.recommend(limit, worst.map_or(low, |worst| low.min(worst)), capacity)?;
             }
             self.bottlenecks(limit, capacity)?;
         }
@@ -180,11 +172,13 @@ impl<'a> CapacityAnalysis<'a> {
                 Target::Rate(rate) => rate.as_per_second() / today,
             };
             let (sizing, tested) = sizing::size(system, &self.knobs, factor, (today, &self.today))?;
+            let point = Point::new(factor, &sizing.set);
+            let tested = self.across_ranges(&point, tested.trial.assessment.replications())?.unwrap_or(tested);
             capacity.conditions = tested.trial.assessment.doubts().cloned().collect();
             capacity.recommended = sizing.is_confirmed.then(|| system.recommend(&tested, sizing.rate));
             let sizing = capacity.sizing.insert(sizing);
             if sizing.is_confirmed {
-                self.guesses(&Point::new(factor, &sizing.set.clone()), None, capacity)?;
+                self.guesses(&point, None, capacity)?;
             }
         } else if let Some(limit) = &limit {
             match overload_recovery::find(system, &self.grid, limit, self.unit_rate(&limit.below))? {
@@ -196,6 +190,52 @@ impl<'a> CapacityAnalysis<'a> {
             self.guesses(&below, Some(&above), capacity)?;
         }
         limit.map_or(Ok(()), |limit| self.curve(&limit, capacity))
+    }
+
+    /// Tests `point` across the ranges of the unknowns. Returns `None` if there are none.
+    fn across_ranges(&self, point: &Point, replications: u32) -> Result<Option<PointOutcome>, Halt> {
+        let system = self.system;
+        let has_unknowns = !system.scenario().open_unknowns(&system.question.loaded.inputs).is_empty();
+        has_unknowns.then(|| system.runner.assuming(Assumed::Nothing, || system.test(point, replications))).transpose()
+    }
+
+    /// Widens the interval of the limit by the unknowns. Returns the multiple of today's load that passes with all of
+    /// them at their worst, if there is one.
+    fn widen(&self, limit: &Limit, capacity: &mut Capacity) -> Result<Option<f64>, Halt> {
+        let unit_rate = self.unit_rate(&limit.below);
+        capacity.utilisation_bound = load_limit_range::utilisation_bound(self.system, &limit.below);
+        let Some(range) = load_limit_range::find(self.system, &self.grid, limit, unit_rate)? else { return Ok(None) };
+        let low = range.worst.as_ref().map(|worst| worst.below.factor.min(limit.low.unwrap_or(limit.below.factor)));
+        let high = range.high.map(|high| high.max(limit.high.unwrap_or(limit.above.factor)));
+        capacity.max_rate_low = Some(rounded(low.unwrap_or(0.0) * unit_rate));
+        capacity.max_rate_high = high.map(|high| rounded(high * unit_rate));
+        capacity.widest_unknown = Some(range.widest);
+        capacity.utilisation_bound_low =
+            range.worst.and_then(|worst| load_limit_range::utilisation_bound(self.system, &worst.below));
+        Ok(low)
+    }
+
+    /// Recommends `low` times today's load, or less if a run at that load does not pass.
+    fn recommend(&self, limit: &Limit, low: f64, capacity: &mut Capacity) -> Result<(), Halt> {
+        let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
+        let mut low = if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
+        let test = |low: f64| match self.across_ranges(&Point::new(low, &[]), limit.replications)? {
+            Some(outcome) => Ok(outcome),
+            None => self.system.test(&Point::new(low, &[]), limit.replications),
+        };
+        let mut outcome = test(low)?;
+        // The interval of the limit follows from the checks, so a condition can still fail at its lower end.
+        for _ in 0..BACK_OFF.1 {
+            let assessment = &outcome.trial.assessment;
+            let is_open = assessment.doubts().any(|doubt| doubt.kind == ConditionKind::Unknown);
+            if assessment.verdict() == Verdict::Fail || is_open && capacity.max_rate_low > Some(0.0) {
+                low *= BACK_OFF.0;
+                outcome = test(low)?;
+            }
+        }
+        capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
+        capacity.recommended = Some(self.system.recommend(&outcome, low * self.unit_rate(&limit.below)));
+        Ok(())
     }
 
     /// Returns the request rate in `outcome` divided by its load multiplier. This equals the scenario's current rate,

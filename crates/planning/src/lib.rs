@@ -4,7 +4,7 @@
 //! ```text
 //! capacity_settings ──▶ system_under_test (load_scaling, capacity_loss)
 //!     ──▶ load_limit_search (variant_runner, variant_results)
-//!     ──▶ bottleneck, overload_recovery, sizing, guess_sensitivity ──▶ capacity_analysis
+//!     ──▶ load_limit_range, bottleneck, overload_recovery, sizing, guess_sensitivity ──▶ capacity_analysis
 //! ```
 //!
 //! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same
@@ -31,6 +31,7 @@ mod capacity_loss;
 mod capacity_settings;
 mod guess_sensitivity;
 mod guessed_values;
+mod load_limit_range;
 mod load_limit_search;
 mod load_scaling;
 mod overload_recovery;
@@ -45,6 +46,6 @@ pub use assumptions::{Assumed, Assumptions};
 pub use capacity_settings::{Question, Survive, Target};
 pub use results::{
     Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recommended, Recovery, Sizing,
-    Status,
+    Status, UtilisationBound, WidestUnknown,
 };
 pub use variant_runner::{Error, Runner};

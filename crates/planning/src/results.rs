@@ -22,10 +22,18 @@ pub struct Capacity {
     /// The highest rate at which the checks pass. It is 0 if they fail even at the lowest load, and absent if no limit
     /// was found.
     pub max_rate: Option<f64>,
-    /// The highest request rate at which the checks pass with statistical significance, if one was found.
+    /// The highest request rate at which the checks pass with statistical significance, and with every unknown at its
+    /// worst, if one was found.
     pub max_rate_low: Option<f64>,
-    /// The lowest request rate at which the checks fail with statistical significance, if one was found.
+    /// The lowest request rate at which the checks fail with statistical significance, and with every unknown at its
+    /// best, if one was found.
     pub max_rate_high: Option<f64>,
+    /// The unknown that lowers the limit most, if the scenario has any.
+    pub widest_unknown: Option<WidestUnknown>,
+    /// The rate at which the busiest CPU would be fully used, if any CPU is limited.
+    pub utilisation_bound: Option<UtilisationBound>,
+    /// The same with every unknown at its worst, if the scenario has any.
+    pub utilisation_bound_low: Option<UtilisationBound>,
     /// The name of the service or component that limits the maximum load.
     pub bottleneck: Option<String>,
     /// The scenario's current request rate, before scaling.
@@ -70,6 +78,7 @@ impl Capacity {
             self.recovery.as_ref().is_some_and(|found| found.is_metastable && found.max_rate < self.rate);
         match (&self.sizing, &self.recommended) {
             (Some(sizing), _) if !sizing.is_confirmed => Verdict::Fail,
+            (None, _) if self.widest_unknown.is_some() && self.is_rate_in_range() => Verdict::Inconclusive,
             (None, _) if self.headroom.is_some_and(|headroom| headroom < 0.0) => Verdict::Fail,
             _ if self.stopped_early || is_metastable => Verdict::Inconclusive,
             (Some(_), Some(run)) => run.verdict,
@@ -77,6 +86,37 @@ impl Capacity {
             _ => Verdict::Inconclusive,
         }
     }
+
+    /// Whether today's rate lies within the interval of the limit.
+    pub fn is_rate_in_range(&self) -> bool {
+        self.max_rate_low.is_none_or(|low| low < self.rate) && self.max_rate_high.is_none_or(|high| self.rate < high)
+    }
+}
+
+/// The unknown that lowers the load limit most.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct WidestUnknown {
+    /// Its name in the scenario's `unknowns`.
+    pub name: String,
+    /// What it varies, as a noun phrase.
+    pub subject: String,
+    /// Its least favourable value.
+    pub worst: String,
+    /// The limit with that value, and the estimates of the other unknowns.
+    pub max_rate: f64,
+    /// How to find its real value.
+    pub measure: Option<String>,
+}
+
+/// The bound that the utilisation law puts on the throughput: the cores, divided by the CPU time of a request.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct UtilisationBound {
+    /// The service whose cores are used up first. `None` if those of the nodes are.
+    pub service: Option<String>,
+    /// The request rate at which that happens.
+    pub rate: f64,
 }
 
 /// A run that supports the answer, and that `gameday run` can repeat.

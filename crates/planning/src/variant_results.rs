@@ -16,7 +16,7 @@ const KEPT: [(&str, &[&str]); 4] = [
     ("run", &["requests", "rate", "unfinished", "good_share", "latency.p50", "latency.p99"]),
     ("workload", &["requests", "unsent", "unfinished", "rate", "good_share", "latency.p50", "latency.p99"]),
     ("service", &["rate", "attempts", "utilisation", "cpu", "replicas.mean"]),
-    ("cluster", &["nodes", "node_hours", "cost", "pods.pending"]),
+    ("cluster", &["nodes", "node_hours", "cost", "pods.pending", "cpu.used"]),
 ];
 
 /// What planning keeps of one replication.
@@ -104,6 +104,16 @@ impl Trial {
     /// The percentage of a service's workers or CPU that is busy, whichever is higher.
     pub(crate) fn utilisation(&self, service: &str) -> Option<f64> {
         ["utilisation", "cpu"].iter().filter_map(|name| self.metric("service", service, name)).reduce(f64::max)
+    }
+
+    /// The service with the highest CPU utilisation, or `None` for all nodes together, and that utilisation in percent.
+    pub(crate) fn busiest_cpu(&self) -> Option<(Option<&str>, f64)> {
+        let loads = self.metrics.iter().filter_map(|(kind, subject, name, value)| match (&**kind, &**name) {
+            ("service", "cpu") => Some((Some(subject.as_str()), *value)),
+            ("cluster", "cpu.used") => Some((None, *value)),
+            _ => None,
+        });
+        loads.max_by(|a, b| a.1.total_cmp(&b.1)).filter(|(_, percent)| *percent > 0.0)
     }
 
     /// The services with their utilisation, busiest first. In a tie, CPU utilisation ranks above worker utilisation,

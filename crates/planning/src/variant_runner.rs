@@ -6,10 +6,12 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fmt, io};
 
+use gameday_analysis::assessment::End;
 use gameday_analysis::{Template, record};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
 use language::Loaded;
 use language::text::Diagnostics;
+use language::unknown_values::assume;
 
 use crate::variant_results::{Replication, Trial};
 
@@ -73,11 +75,53 @@ pub(crate) struct TrialRunner<'a> {
     replications: RefCell<BTreeMap<CellName, Rc<Replication>>>,
     /// The trials so far, by variant and number of replications.
     trials: RefCell<BTreeMap<(Fingerprint, u32), Rc<Trial>>>,
+    assumed: RefCell<Assumed>,
+}
+
+/// What trials assume of the unknowns of their scenario.
+#[derive(Clone, Default)]
+pub(crate) enum Assumed {
+    /// Nothing, so the assessment covers the ranges.
+    #[default]
+    Nothing,
+    /// The named unknowns are at this end of their ranges, and the others have their estimates.
+    At(End, Vec<String>),
+}
+
+impl Assumed {
+    pub(crate) const ESTIMATES: Assumed = Assumed::At(End::Best, Vec::new());
+
+    /// The scenario with the assumed values, or `None` if it stays as it is.
+    fn apply(&self, loaded: &Loaded) -> Result<Option<Loaded>, String> {
+        let Assumed::At(end, names) = self else { return Ok(None) };
+        let unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
+        if unknowns.is_empty() {
+            return Ok(None);
+        }
+        let named = unknowns.iter().filter(|(name, _)| names.contains(name));
+        let values = Vec::from_iter(named.map(|(_, own)| (&own.range, end.value(&own.range))));
+        let values = Vec::from_iter(values.iter().map(|(range, value)| (*range, value.as_str())));
+        let (scenario, inputs) = assume(&loaded.scenario, &loaded.inputs, &values)?;
+        Ok(Some(Loaded { scenario, inputs, text: loaded.text.clone(), guesses: Vec::new() }))
+    }
 }
 
 impl<'a> TrialRunner<'a> {
     pub(crate) fn new(runner: Runner<'a>) -> TrialRunner<'a> {
-        TrialRunner { runner, replications: RefCell::default(), trials: RefCell::default() }
+        TrialRunner {
+            runner,
+            replications: RefCell::default(),
+            trials: RefCell::default(),
+            assumed: RefCell::default(),
+        }
+    }
+
+    /// Does `work`, whose trials make the given assumption.
+    pub(crate) fn assuming<T>(&self, assumed: Assumed, work: impl FnOnce() -> T) -> T {
+        let before = self.assumed.replace(assumed);
+        let result = work();
+        self.assumed.replace(before);
+        result
     }
 
     /// The total number of replications so far over all scenario variants, whether simulated or read from the store.
@@ -103,16 +147,20 @@ impl<'a> TrialRunner<'a> {
             let mut variants = BTreeMap::new();
             for overrides in batch {
                 self.check_stop()?;
-                points.push(template.load(overrides).map(|loaded| {
-                    let point = template.fingerprint(&loaded, overrides);
+                let loaded = template.load(overrides).map_err(|errors| errors.0[0].message.clone());
+                points.push(loaded.and_then(|loaded| {
+                    let (point, loaded) = match self.assumed.borrow().apply(&loaded)? {
+                        Some(assumed) => (Fingerprint::of(&assumed), assumed),
+                        None => (template.fingerprint(&loaded, overrides), loaded),
+                    };
                     variants.insert(point, loaded);
-                    point
+                    Ok(point)
                 }));
             }
             self.simulate(&variants, replications)?;
             trials.extend(points.into_iter().map(|point| match point {
                 Ok(point) => self.trial(point, replications),
-                Err(errors) => Rc::new(Trial::failed(errors.0[0].message.clone())),
+                Err(error) => Rc::new(Trial::failed(error)),
             }));
         }
         Ok(trials)

@@ -1,6 +1,9 @@
 //! Describes the result of `gameday capacity` in sentences, for the terminal and the report.
 
-use planning::{Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status};
+use planning::{
+    Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status,
+    UtilisationBound, WidestUnknown,
+};
 use reports::terminal::{paragraph, quantity};
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
@@ -47,6 +50,7 @@ impl CapacitySummary {
         } else {
             let recommended = |run: &Recommended| match run.verdict {
                 Verdict::Fail => format!("no load: a run at {} still fails", rate(run.rate)),
+                Verdict::Inconclusive => format!("at most {}, but that run is inconclusive", rate(run.rate)),
                 _ => format!("at most {}, which clearly passes", rate(run.rate)),
             };
             facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
@@ -55,6 +59,8 @@ impl CapacitySummary {
                 capacity.checks.iter().filter(|check| !check.passes || capacity.status == Status::PassesAtEveryLoad);
             facts.extend(checks(label, &shown.cloned().collect::<Vec<_>>()));
         }
+        facts.extend(capacity.widest_unknown.iter().map(|unknown| ("Widest unknown", widest(unknown))));
+        facts.extend(utilisation_law(capacity).map(|text| ("Utilisation law", text)));
         let labels = ["Bottleneck", "Next"].into_iter().zip(&capacity.bottlenecks);
         facts.extend(labels.map(|(label, found)| (label, bottleneck(found, &capacity.bottlenecks[0]))));
         facts.extend(capacity.recovery.iter().map(|found| ("Recovery limit", recovery(found))));
@@ -129,6 +135,9 @@ fn doubt(capacity: &Capacity, is_metastable_today: bool) -> &'static str {
             "one burst of traffic would cause a lasting outage; limit retries or queues until the recovery limit is above \
              today's load"
         }
+        _ if capacity.widest_unknown.is_some() && capacity.is_rate_in_range() => {
+            "today's load lies within the range of the limit; measure the widest unknown"
+        }
         Status::PassesAtEveryLoad if capacity.sizing.is_none() => "no limit was found; add the one that the system has",
         _ => "no run at this load passes clearly; use a longer run or more replications",
     }
@@ -166,7 +175,14 @@ fn limit(capacity: &Capacity) -> String {
                 _ => ("no interval: too few replications or requests".to_owned(), false),
             };
             let room = match headroom {
+                _ if capacity.widest_unknown.is_some() && capacity.is_rate_in_range() => {
+                    format!("Today's {today} may already be too much")
+                }
                 ..0.0 => format!("Today's {today} is too much by {:.0}%", -100.0 * headroom / (1.0 + headroom)),
+                _ if capacity.widest_unknown.is_some() && is_certain => {
+                    let low = capacity.max_rate_low.unwrap_or(limit);
+                    format!("The lower end is {:.0}% above today's {today}", 100.0 * (low / capacity.rate - 1.0))
+                }
                 _ if is_certain => format!("That is {:.0}% above today's {today}", 100.0 * headroom),
                 _ => format!("Today's {today} may already be too much"),
             };
@@ -228,6 +244,21 @@ fn bottleneck(found: &Bottleneck, first: &Bottleneck) -> String {
         text += ". More capacity for it alone does not raise the limit by 10%";
     }
     text
+}
+
+fn widest(WidestUnknown { subject, worst, max_rate, measure, .. }: &WidestUnknown) -> String {
+    let advice = measure.as_ref().map(|measure| format!("; {measure}")).unwrap_or_default();
+    format!("if {subject} is {worst}, the limit is {}{advice}", rate(*max_rate))
+}
+
+fn utilisation_law(capacity: &Capacity) -> Option<String> {
+    let bound = |own: &UtilisationBound| {
+        format!("{} use all the CPU of {}", rate(own.rate), own.service.as_deref().unwrap_or("the nodes"))
+    };
+    let worst =
+        capacity.utilisation_bound_low.iter().map(|own| format!("with the unknowns at their worst, {}", bound(own)));
+    let all: Vec<String> = capacity.utilisation_bound.iter().map(bound).chain(worst).collect();
+    (!all.is_empty()).then(|| all.join("; "))
 }
 
 fn recovery(recovery: &Recovery) -> String {

@@ -145,5 +145,7 @@ fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
         let found: Value = serde_json::from_slice(&output.stdout).unwrap();
         let error = found["max_rate"].as_f64().unwrap() / system["capacity"].as_f64().unwrap() - 1.0;
         assert!(error.abs() <= 0.1 && found["bottleneck"] == bottleneck, "{name}: {found}");
+        let [low, high] = ["max_rate_low", "max_rate_high"].map(|end| found[end].as_f64().unwrap());
+        assert!((low..high).contains(&system["capacity"].as_f64().unwrap()), "{name}: {low} to {high}");
     }
 }
