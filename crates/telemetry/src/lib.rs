@@ -6,6 +6,8 @@
 
 mod error;
 mod input;
+#[doc(hidden)]
+pub mod load_tests;
 pub mod logs;
 pub mod metrics;
 mod request_statistics;
