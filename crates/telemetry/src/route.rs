@@ -10,6 +10,21 @@ pub fn template(address: &str) -> String {
     route
 }
 
+/// The `route` of a pattern, with as many segments as the `path` of a request that matched it. A parameter can stand for
+/// any number of segments, as in `/docs/<path:page>`, and a log knows only the paths.
+pub(crate) fn as_deep_as(route: String, path: &str) -> String {
+    let path = template(path);
+    let [own, real] = [&route, &path].map(|text| Vec::from_iter(text.split('/').filter(|part| !part.is_empty())));
+    let Some(at) = own.iter().rposition(|part| *part == "*") else { return route };
+    let (before, after) = (&own[..at], &own[at + 1..]);
+    let agrees = |(own, real): (&&str, &&str)| *own == "*" || own == real;
+    let is_match = before.iter().zip(&real).all(agrees) && after.iter().rev().zip(real.iter().rev()).all(agrees);
+    match real.len().checked_sub(own.len() - 1).filter(|_| is_match && !path.is_empty()) {
+        Some(count) => format!("/{}", [before, &vec!["*"; count], after].concat().join("/")),
+        None => route,
+    }
+}
+
 /// Appends the [`template`] of `address` to `route`.
 pub(crate) fn write_template(address: &str, route: &mut String) {
     let address = address.trim();
@@ -201,6 +216,21 @@ fn is_monitoring_route(route: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_parameter_takes_as_many_segments_as_the_request_gave_it() {
+        for (pattern, path, expected) in [
+            (r"^((?:[\w\-]+/)*)$", "/news/candle-garden/", "/*/*"),
+            (r"^((?:[\w\-]+/)*)$", "/", "/"),
+            ("/docs/<path:page>/edit", "/docs/a/b/c/edit?x=1", "/docs/*/*/*/edit"),
+            ("/users/:id?", "/users", "/users"),
+            ("/users/{id}", "/users/7", "/users/*"),
+            ("/users/{id}", "/context/users/7", "/users/*"),
+            ("/users/{id}", "", "/users/*"),
+        ] {
+            assert_eq!(as_deep_as(template(pattern), path), expected);
+        }
+    }
 
     #[test]
     fn ids_and_parameters_in_paths_are_replaced_by_wildcards() {

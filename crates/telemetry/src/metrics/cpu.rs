@@ -67,7 +67,8 @@ pub(super) fn usage(service: ServiceName, group: &Group<'_>, window: Option<&Ran
     }
     let presence: f64 = replicas.values().map(|series| timeline.presence(series)).sum();
     let replicas = (!replicas.contains_key(&None)).then(|| presence / length);
-    Some(CpuUsage { service, cores: seconds / length, replicas, source: group.family.source("") })
+    let is_of_processes = group.members.iter().all(|member| !is_container(group.family, member.labels));
+    Some(CpuUsage { service, cores: seconds / length, replicas, is_of_processes, source: group.family.source("") })
 }
 
 /// Whether a series describes a container. If so, its `job` and `instance` labels name the kubelet or cAdvisor, not the

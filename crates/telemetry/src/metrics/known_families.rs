@@ -12,6 +12,8 @@ pub(super) enum Role {
     Periods,
     /// The CFS periods in which a container was throttled.
     Throttled,
+    /// The number of cores of a machine.
+    Cores,
 }
 
 /// The kind of software that exposes a metric family, in order of preference.
@@ -140,6 +142,7 @@ const TABLE: &[Entry] = &[
     ),
     entry(Origin::Container, Role::Periods, 1.0, "", "container_cpu_cfs_periods"),
     entry(Origin::Container, Role::Throttled, 1.0, "", "container_cpu_cfs_throttled_periods"),
+    entry(Origin::Container, Role::Cores, 1.0, "", "machine_cpu_cores"),
 ];
 
 /// The prefixes of exporters whose useful metrics are all in `TABLE`. Their other metrics are ignored, because they

@@ -4,7 +4,7 @@
 //! families by service, removes duplicates, and chooses one family for the rate and one for the latency.
 //! `docs/import/metrics.md` lists the families and labels.
 //!
-//! Not read: gauges, exemplars, the protobuf exposition format and OTLP metrics.
+//! Not read: gauges other than a machine's cores, exemplars, the protobuf exposition format and OTLP metrics.
 
 mod classify;
 mod cpu;
@@ -79,6 +79,8 @@ pub struct CpuUsage {
     pub cores: f64,
     /// The mean number of pods or containers that reported; `None` if the series were aggregated.
     pub replicas: Option<f64>,
+    /// Whether each series measures one process, so that other processes of a replica can be missing.
+    pub is_of_processes: bool,
     /// The metric and its file.
     pub source: String,
 }
@@ -86,7 +88,8 @@ pub struct CpuUsage {
 impl Metrics {
     /// The period that the series cover, in seconds since 1970; `None` if there is only one sample of each.
     pub fn period(&self) -> Option<Range<f64>> {
-        let members = self.store.families.values().flat_map(|family| family.members.values());
+        let families = self.store.families.values().filter(|family| family.kind.role != Role::Cores);
+        let members = families.flat_map(|family| family.members.values());
         let ranges = members.filter_map(|parts| parts.main()?.range()).filter(|range| range.end > range.start);
         ranges.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end))
     }
@@ -117,6 +120,15 @@ impl Metrics {
             chosen = chosen.into_values().map(|group| (only.clone(), group)).collect();
         }
         chosen.into_iter().filter_map(|(service, group)| cpu::usage(service, &group, window)).collect()
+    }
+
+    /// The number of cores of the machine, if the metrics describe exactly one.
+    pub fn machine_cores(&self) -> Option<u32> {
+        let families = self.store.with_roles(&[Role::Cores]);
+        let [machine] = Vec::from_iter(families.iter().flat_map(|family| family.members.values()))[..] else {
+            return None;
+        };
+        machine.main()?.points.last().map(|(_, cores)| *cores as u32).filter(|cores| *cores > 0)
     }
 
     /// Returns notes for the user on what was assumed and which metrics were ignored. Each is a sentence without its

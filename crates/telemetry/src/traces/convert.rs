@@ -197,6 +197,7 @@ fn http(raw: &RawSpan<'_>) -> Option<Protocol> {
         Some(path) => route::template(&format!("/{path}")),
         None => String::new(),
     };
+    let route = route::as_deep_as(route, if target.is_empty() { callee_address::path(&url) } else { &target });
     let is_method = |word: &&str| METHODS.iter().any(|method| method.eq_ignore_ascii_case(word));
     let method = if method.is_empty() { raw.name.split(' ').find(is_method).unwrap_or_default() } else { &method };
     Some(Protocol::Http { method: shorten(method).to_ascii_uppercase(), route: shorten(&route) })
