@@ -7,13 +7,14 @@ use std::path::Path;
 use language::schema::Scenario;
 use language::text::{Code, Diagnostics, Problem, Source};
 
-use crate::base_scenario::Base;
+use crate::base_scenario::{Base, Names};
 use crate::fit::{fit, simulate};
 use crate::formatting::{count, listed};
 use crate::inferred_model::Model;
+use crate::reconciliation::{Recorded, reconcile};
 use crate::structure::{Evidence, Part, infer};
 use crate::validate::{self, Comparison};
-use crate::{Calibration, ImportSummary, scenario_writer, undetermined_values};
+use crate::{Calibration, ImportSummary, scenario_writer, undetermined_values, unknown_ranges};
 
 /// The typical number of simulations per fit, used to estimate progress.
 const USUAL_RUNS: f64 = 6.0;
@@ -41,8 +42,16 @@ pub(crate) fn calibrate(
     let evidence = Evidence { has_one_entry: Some(model.workloads.len() == 1), ..evidence };
     let held_out = hold_out(&base, folder, evidence, &|| on_run(0.0));
     runs.set(0.0);
-    let (_, simulation) = fit(&base, &mut model, folder, &|| on_run(0.5))?;
+    let (loaded, simulation) = fit(&base, &mut model, folder, &|| on_run(0.5))?;
     undetermined_values::add(&base, &mut model, simulation.as_ref());
+    let names = Names::new(&loaded.scenario);
+    let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
+    let recorded = Recorded::count(evidence.telemetry, &resolve);
+    let window = recorded.traffic.as_ref().map(|(period, _)| period);
+    let cpu = window.map(|window| evidence.telemetry.metrics.cpu(Some(window), &resolve)).unwrap_or_default();
+    let totals =
+        simulation.as_ref().map(|run| reconcile(&recorded, &cpu, &loaded, run, &mut model)).unwrap_or_default();
+    unknown_ranges::add(&base, (evidence.telemetry, &recorded), &resolve, &mut model);
     let validation = validate::verdict(held_out, Comparison::new(&model, &model, simulation.as_ref()));
     let source = Source::new(source.name(), scenario_writer::scenario(&base, &model, Some(&validation)));
     gameday_analysis::parse(&source, folder)?;
@@ -54,6 +63,7 @@ pub(crate) fn calibrate(
         summary: validation.summary,
         advice: validation.advice,
         is_held_out: validation.is_held_out,
+        totals,
         entry_points: validation.entry_points,
         endpoints: validation.endpoints,
         unknowns: model.unknowns,

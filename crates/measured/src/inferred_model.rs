@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use gameday_syntax::tree::Provenance as Mark;
+use language::schema::ServiceRole;
 use telemetry::Latency;
 
 use crate::distribution_fit::Shape;
@@ -31,12 +32,16 @@ pub(crate) struct Model {
     pub(crate) obsolete_workloads: Vec<String>,
     /// The trace sampling ratio, from 0 to 1, or `None` if it is unknown.
     pub(crate) sampling: Option<f64>,
+    /// The sampling ratio that the user or the traces state, without comparing them with other sources.
+    pub(crate) stated_sampling: Option<f64>,
     /// Whether request counters were left out in favour of the traces.
     pub(crate) has_ignored_counters: bool,
     /// Problems that prevent a `Matches` verdict even if the simulated and recorded workload metrics agree.
     pub(crate) objections: Vec<Objection>,
     pub(crate) notes: Vec<String>,
     pub(crate) unknowns: Vec<Unknown>,
+    /// The entries of the scenario's `unknowns`.
+    pub(crate) ranges: Vec<crate::unknown_ranges::Entry>,
 }
 
 #[derive(Clone, Debug)]
@@ -71,6 +76,10 @@ pub(crate) struct Service {
     pub(crate) is_event_loop: bool,
     /// Whether the service appears only in the client spans of its callers.
     pub(crate) is_dependency: bool,
+    /// The kind of store that such a service is, if it is one.
+    pub(crate) store: Option<ServiceRole>,
+    /// The number of traced processes per process that has a CPU metric, if that is above 1.
+    pub(crate) processes_per_series: Option<f64>,
     /// The CPU usage in the latest simulation, in cores.
     pub(crate) used_cores: f64,
     /// The fraction by which the assumed CPU time is reduced because it is inconsistent with the measured latency.

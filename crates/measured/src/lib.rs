@@ -1,7 +1,7 @@
 //! Calibrates a scenario against production telemetry: traces, access logs and Prometheus metrics.
 //!
 //! ```text
-//! files ─▶ read ─▶ normalise ─▶ infer structure and capacity ─▶ fit ─▶ validate ─▶ write ─▶ scenario
+//! files ─▶ read ─▶ normalise ─▶ infer structure and capacity ─▶ fit ─▶ reconcile ─▶ validate ─▶ write ─▶ scenario
 //! ```
 //!
 //! [`Recordings::read`] adds a file of any supported format. [`Recordings::calibrate`] starts from a scenario, which
@@ -35,13 +35,17 @@ mod formatting;
 mod implausible_calls;
 mod inferred_model;
 mod load_profile;
+mod reconciliation;
 mod recording_quality;
 mod results;
 mod scenario_writer;
 mod span_grouping;
 mod structure;
 mod undetermined_values;
+mod unknown_ranges;
 mod validate;
+#[doc(hidden)]
+pub mod verification;
 
 use std::io::Read;
 use std::path::Path;
@@ -50,7 +54,7 @@ use language::text::{Diagnostics, Source};
 use telemetry::{ReadOptions, Telemetry};
 
 pub use self::inferred_model::Unknown;
-pub use self::results::{Calibration, EndpointMetrics, Fitted, ImportSummary, Row, Verdict};
+pub use self::results::{Agreement, Calibration, EndpointMetrics, Fitted, ImportSummary, Reconciled, Row, Verdict};
 
 /// Telemetry collected from one or more files.
 #[derive(Debug, Default)]
@@ -110,6 +114,11 @@ impl Recordings {
     /// The format of each of [`Recordings::files`], such as "OTLP JSON".
     pub fn formats(&self) -> &[&'static str] {
         &self.formats
+    }
+
+    /// The number of cores of the machine, if the metrics describe exactly one.
+    pub fn machine_cores(&self) -> Option<u32> {
+        self.telemetry.metrics.machine_cores()
     }
 
     /// Calibrates a scenario. Paths of data files are relative to `folder`. `progress` receives the completed fraction.

@@ -34,6 +34,8 @@ pub struct Calibration {
     pub advice: &'static str,
     /// Whether the comparisons are for the held-out last quarter of the recording, as opposed to all of it.
     pub is_held_out: bool,
+    /// The totals in the files, beside those of the simulation. One that differs makes the verdict a mismatch.
+    pub totals: Vec<Reconciled>,
     /// The measured and simulated metrics of each workload. The verdict is based on this comparison.
     pub entry_points: Vec<Row>,
     /// The measured and simulated metrics of each endpoint in the telemetry.
@@ -43,6 +45,50 @@ pub struct Calibration {
     pub unknowns: Vec<Unknown>,
     /// Notes for the user on what calibration assumed, changed or ignored.
     pub notes: Vec<String>,
+}
+
+/// A total that was counted in the files, and the same total in a simulation of the calibrated scenario.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Reconciled {
+    /// What was counted, such as "requests to web".
+    pub what: String,
+    /// Where it was counted: "log", "metrics" or "traces".
+    pub source: &'static str,
+    /// The unit of both values: "req/s" or "cores".
+    pub unit: &'static str,
+    /// The value in the files. That of sampled traces is scaled up.
+    pub recorded: f64,
+    /// The value in the simulation.
+    pub simulated: f64,
+    /// How the two compare.
+    pub agreement: Agreement,
+}
+
+/// How a simulated total compares with a recorded one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Agreement {
+    /// They are the same, within a tolerance.
+    Agrees,
+    /// The source has only some of the requests, and another has the rest.
+    Partial,
+    /// The service used more CPU than its requests explain.
+    Unexplained,
+    /// The scenario contradicts the files.
+    Differs,
+}
+
+impl Agreement {
+    /// The word for this in a report.
+    pub fn label(self) -> &'static str {
+        match self {
+            Agreement::Agrees => "agrees",
+            Agreement::Partial => "partial",
+            Agreement::Unexplained => "unexplained",
+            Agreement::Differs => "differs",
+        }
+    }
 }
 
 /// The result of validating a calibrated scenario at its entry points.

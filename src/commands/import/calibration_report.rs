@@ -1,8 +1,11 @@
 //! Formats the calibration report: the files read, measured versus simulated values, the limits that the telemetry does
 //! not reveal, and the verdict.
 
-use measured::{Calibration, EndpointMetrics, Recordings, Row, Verdict};
+use measured::{Agreement, Calibration, EndpointMetrics, Reconciled, Recordings, Row, Verdict};
+use reports::terminal::quantity;
 use serde_json::{Value, json};
+
+use crate::text_table::aligned;
 
 /// The maximum number of items shown in each section of the report without `--verbose`.
 const SHOWN: usize = 12;
@@ -24,6 +27,7 @@ pub(super) fn text(recordings: &Recordings, calibration: &Calibration, is_verbos
     let sections = [
         ("TELEMETRY", recordings.files.iter().zip(recordings.formats()).map(file).collect()),
         ("NOTES ON THE TELEMETRY", calibration.notes.clone()),
+        ("TOTALS", totals(&calibration.totals)),
         (endpoints.as_str(), table(&calibration.endpoints)),
         (entry_points.as_str(), table(&calibration.entry_points)),
         ("UNKNOWN LIMITS", calibration.unknowns.iter().map(unknown).collect()),
@@ -76,14 +80,18 @@ fn table(rows: &[Row]) -> Vec<String> {
             .collect()
     };
     let header = ["", "req/s", "errors", "p50 ms", "p95 ms", "p99 ms"].map(str::to_owned).to_vec();
-    let lines: Vec<Vec<String>> = std::iter::once(header).chain(rows.iter().map(line)).collect();
-    let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
-    let aligned = |line: &Vec<String>| {
-        let values = line.iter().zip(&widths).skip(1).map(|(cell, width)| format!("  {cell:>width$}"));
-        std::iter::once(format!("{:1$}", line[0], widths[0])).chain(values).collect()
+    aligned(header, rows.iter().map(line).collect())
+}
+
+/// Formats the recorded and simulated totals as a table. Those that differ come first.
+fn totals(rows: &[Reconciled]) -> Vec<String> {
+    let line = |row: &Reconciled| {
+        let [recorded, simulated] = [row.recorded, row.simulated].map(|value| quantity(value, row.unit));
+        vec![row.what.clone(), row.source.to_owned(), recorded, simulated, row.agreement.label().to_owned()]
     };
-    lines.iter().filter(|_| !rows.is_empty()).map(aligned).collect()
+    let (wrong, right): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.agreement == Agreement::Differs);
+    let header = ["", "source", "recorded", "simulated", "result"].map(str::to_owned).to_vec();
+    aligned(header, wrong.into_iter().chain(right).map(line).collect())
 }
 
 /// The value of the key `calibration` in `--format json`.
@@ -106,6 +114,10 @@ pub(super) fn json(recordings: &Recordings, calibration: &Calibration) -> Value 
     };
     let unknown =
         |entry: &measured::Unknown| json!({ "about": entry.about, "limit": entry.limit, "measure": entry.measure });
+    let total = |Reconciled { what, source, unit, recorded, simulated, agreement, .. }: &Reconciled| {
+        let result = agreement.label();
+        json!({ "what": what, "source": source, "unit": unit, "recorded": recorded, "simulated": simulated, "result": result })
+    };
     let verdict = match calibration.verdict {
         Verdict::Matches => "matches",
         Verdict::Mismatch => "mismatch",
@@ -116,6 +128,7 @@ pub(super) fn json(recordings: &Recordings, calibration: &Calibration) -> Value 
         "summary": calibration.summary,
         "held_out": calibration.is_held_out,
         "files": recordings.files.iter().zip(recordings.formats()).map(file).collect::<Value>(),
+        "totals": calibration.totals.iter().map(total).collect::<Value>(),
         "entry_points": rows(&calibration.entry_points),
         "endpoints": rows(&calibration.endpoints),
         "unknowns": calibration.unknowns.iter().map(unknown).collect::<Value>(),

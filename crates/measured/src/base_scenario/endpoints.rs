@@ -1,6 +1,6 @@
 //! Classifies the endpoints of the scenario that calibration starts from, and lists their calls.
 
-use language::schema::{Call, Step, walk};
+use language::schema::{Call, ServiceRole, Step, walk};
 use language::text::key;
 use models::component::Component;
 
@@ -80,13 +80,18 @@ impl BaseEndpoint<'_> {
 
 pub(super) fn describe<'a>(base: &Base<'a>) -> Vec<Vec<BaseEndpoint<'a>>> {
     let of_service = |(service, settings): (&'a String, &'a language::schema::Service)| {
+        let is_proxy = base.stated_role(service) == Some(ServiceRole::Proxy);
         let endpoint = |(name, steps): (&'a String, &'a Vec<Step>)| {
             let path = format!("{}.endpoints.{}", service_path(service), key(name));
             let mut sites = Vec::new();
             for (index, step) in steps.iter().enumerate() {
                 collect(base, step, &format!("{path}[{index}]"), (index, None), &mut sites);
             }
-            BaseEndpoint { name, role: role(base, &path, steps, !sites.is_empty()), path, steps, sites }
+            let role = match role(base, &path, steps, !sites.is_empty()) {
+                Role::Placeholder if is_proxy && !sites.is_empty() => Role::Forwarder,
+                role => role,
+            };
+            BaseEndpoint { name, role, path, steps, sites }
         };
         settings.endpoints.iter().map(endpoint).collect()
     };

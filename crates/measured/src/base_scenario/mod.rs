@@ -10,7 +10,7 @@ mod service_matching;
 use std::ops::Range;
 
 use gameday_syntax::tree::{Item, Mark, Provenance};
-use language::schema::{Scenario, Service};
+use language::schema::{Scenario, Service, ServiceRole};
 use language::text::{Diagnostics, Outline, Source, key};
 use models::component::Component;
 
@@ -21,6 +21,9 @@ pub(crate) use self::service_matching::{Names, is_anonymous, words};
 /// The prefix of the comment that calibration writes beside a proxy's measured service time. A later calibration
 /// recognises proxies by this prefix.
 pub(crate) const PROXY_TIME: &str = "proxy overhead";
+
+/// The kinds of stores.
+pub(crate) const STORES: [ServiceRole; 3] = [ServiceRole::Database, ServiceRole::Cache, ServiceRole::Broker];
 
 pub(crate) struct Base<'a> {
     pub(crate) source: &'a Source,
@@ -50,6 +53,25 @@ impl<'a> Base<'a> {
 
     pub(crate) fn endpoints_of(&self, service: usize) -> &[BaseEndpoint<'a>] {
         self.endpoints.get(service).map_or(&[], Vec::as_slice)
+    }
+
+    /// The role that the scenario gives to a service.
+    pub(crate) fn stated_role(&self, name: &str) -> Option<ServiceRole> {
+        let role = self.tree.at(&["services", name, "role"])?;
+        STORES.into_iter().chain([ServiceRole::Proxy]).find(|known| role.is(&format!("{known:?}")))
+    }
+
+    /// Whether the service is a store of this kind. Without a stated role, the names of its endpoints tell.
+    pub(crate) fn is_store(&self, service: usize, kind: ServiceRole) -> bool {
+        let endpoint = match kind {
+            ServiceRole::Database => "read",
+            ServiceRole::Cache => "get",
+            _ => "publish",
+        };
+        match self.scenario.services.get_index(service).and_then(|(name, _)| self.stated_role(name)) {
+            Some(role) => role == kind,
+            None => self.endpoints_of(service).iter().any(|own| own.name == endpoint),
+        }
     }
 
     /// Whether a queue or a stream delivers to the service.

@@ -20,7 +20,7 @@ use crate::base_scenario::Base;
 use crate::distribution_fit::Shape;
 use crate::formatting::{count, listed};
 use crate::inferred_model::{Body, Cpu, Model, OwnTime};
-use crate::span_grouping::Request;
+use crate::span_grouping::{Request, store_role};
 use crate::structure::{Timeline, Traced};
 
 /// Missing server spans are reported only if a service lacks at least this many.
@@ -102,9 +102,15 @@ pub(crate) fn infer(traced: &Traced<'_>, timelines: &[Timeline], cpu: &[CpuUsage
             processes: 1,
             is_complete,
         };
-        let reported =
-            cpu.iter().find(|usage| name(usage) == model.services[service].name).and_then(|usage| usage.replicas);
+        let usage = cpu.iter().find(|usage| name(usage) == model.services[service].name);
+        let reported = usage.and_then(|usage| usage.replicas);
         process_count::infer(&mut subject, reported, base, model);
+        let series = reported.filter(|_| usage.is_some_and(|usage| usage.is_of_processes)).map(f64::round);
+        model.services[service].processes_per_series =
+            series.map(|series| subject.processes as f64 / series.max(1.0)).filter(|ratio| *ratio > 1.0);
+        let first = subject.requests.first().filter(|_| is_dependency);
+        model.services[service].store =
+            first.and_then(|at| store_role(traced.operation(traced.requests[*at].operation)));
         model.services[service].is_dependency = is_dependency && !subject.requests.is_empty();
         let is_open = endpoints.iter().any(|endpoint| model.endpoints[*endpoint].body != Body::Fixed);
         if is_open && !subject.requests.is_empty() {
@@ -140,6 +146,10 @@ fn name(usage: &CpuUsage) -> &str {
 /// empty service time, which fitting later derives from the CPU usage.
 fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: &mut Model) {
     let mut unused = Vec::new();
+    let has_rate = model.workloads.iter().any(|workload| workload.profile.is_some());
+    if !has_rate && !cpu.is_empty() {
+        model.notes.push("the CPU usage was not used, because the request rate is unknown".to_owned());
+    }
     for usage in cpu {
         let only = (model.services.len() == 1 && cpu.len() == 1).then_some(0);
         let Some(service) = model.services.iter().position(|service| service.name == name(usage)).or(only) else {
@@ -148,14 +158,14 @@ fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: 
         model.services[service].cpu = Cpu::Measured { cores: usage.cores, source: usage.source.clone() };
         let endpoints = &by_service[service];
         let is_timed = endpoints.iter().any(|index| model.endpoints[*index].time.is_some());
-        for index in endpoints.iter().filter(|_| !is_timed) {
+        for index in endpoints.iter().filter(|_| !is_timed && has_rate) {
             let endpoint = &mut model.endpoints[*index];
             if endpoint.base.is_some_and(|own| base.endpoints[service][own].has_open_time()) {
                 endpoint.body = if endpoint.body == Body::Fixed { Body::Kept } else { endpoint.body.clone() };
                 endpoint.time = Some(OwnTime { is_exact: true, ..OwnTime::new(Shape::constant(0.0), String::new()) });
             }
         }
-        if endpoints.iter().all(|index| model.endpoints[*index].body == Body::Fixed) {
+        if has_rate && endpoints.iter().all(|index| model.endpoints[*index].body == Body::Fixed) {
             unused.push(model.services[service].name.clone());
         }
     }

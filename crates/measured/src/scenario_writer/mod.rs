@@ -6,6 +6,7 @@ mod patch;
 mod ron;
 mod service_time;
 mod steps;
+mod unknowns;
 mod workloads;
 
 use std::cell::RefCell;
@@ -38,8 +39,10 @@ pub(crate) fn scenario(base: &Base<'_>, model: &Model, validation: Option<&Valid
     checks.extend(writer.components(&mut patch));
     patch.extend("expect", "[", checks);
     if let Some(validation) = validation {
+        unknowns::write(patch.scenario(), model);
         patch.put("calibration", record(model, validation));
     }
+    language::unknown_values::place_on_host(patch.scenario());
     patch.apply()
 }
 
@@ -124,6 +127,10 @@ impl Writer<'_, '_> {
             };
             let endpoints = group("{", self.by_service[index].iter().filter_map(entry).collect());
             let settings = service.settings.iter().map(|(name, value, mark)| (*name, Item::new(value).marked(mark)));
+            // The endpoints that tell the role of a store are replaced, so a later calibration needs it stated.
+            let role =
+                service.store.filter(|_| self.base.stated_role(&service.name).is_none() && self.is_rewritten(index));
+            let settings = role.map(|role| ("role", Item::new(format!("{role:?}")))).into_iter().chain(settings);
             if self.base.service(index).is_some() {
                 let path = service_path(&service.name);
                 settings.for_each(|(name, value)| patch.set(&path, name, value));
@@ -140,6 +147,10 @@ impl Writer<'_, '_> {
             }
         }
         patch.extend("services", "{", new);
+    }
+
+    fn is_rewritten(&self, service: usize) -> bool {
+        self.base.service(service).is_none() || self.is_changed(service)
     }
 
     /// Whether calibration must rewrite this service's endpoints in the scenario file.

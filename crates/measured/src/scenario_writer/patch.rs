@@ -38,6 +38,11 @@ impl<'a, 'b> Patch<'a, 'b> {
         Patch { base, scenario: base.tree.clone() }
     }
 
+    /// The scenario after the edits so far.
+    pub(super) fn scenario(&mut self) -> &mut Item {
+        &mut self.scenario
+    }
+
     pub(super) fn replace(&mut self, path: &str, value: &Item) {
         self.scenario.find_mut(path).into_iter().for_each(|old| old.replace(value.clone()));
     }

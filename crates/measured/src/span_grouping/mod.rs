@@ -13,6 +13,7 @@ use std::ops::Range;
 
 use telemetry::traces::{Status, Traces};
 
+pub(crate) use self::untraced_dependencies::store_role;
 use crate::base_scenario::{Base, Names};
 use crate::inferred_model::Model;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use telemetry::traces::{Kind, Traces};
 
-use crate::base_scenario::{Base, Names};
+use crate::base_scenario::{Base, Names, STORES};
 
 /// The parent of a server span is looked for among this many spans of its trace.
 const PARENT_SEARCH_MAX: usize = 1_000;
@@ -22,7 +22,7 @@ pub(super) fn assign(traces: &Traces, base: &Base<'_>, names: &mut Names, notes:
     let taken: BTreeSet<usize> = processes.iter().filter_map(|process| names.find(&process.service)).collect();
     let is_application = |service: &usize| {
         let endpoints = base.endpoints_of(*service);
-        let is_store = endpoints.iter().any(|endpoint| ["read", "get", "publish"].contains(&endpoint.name));
+        let is_store = STORES.into_iter().any(|kind| base.is_store(*service, kind));
         !taken.contains(service) && !is_store && endpoints.iter().any(|endpoint| endpoint.has_open_time())
     };
     let mut free: Vec<usize> = (0..base.endpoints.len()).filter(is_application).collect();

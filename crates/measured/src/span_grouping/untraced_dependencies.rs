@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use language::schema::ServiceRole;
 use telemetry::traces::{DatabaseAction, Kind, Operation, Protocol, StoreKind};
 
 use super::{Call, Cause, Request};
@@ -13,14 +14,13 @@ type Client = (u32, u32, u32);
 /// A host and a port.
 type Address<'a> = (&'a str, Option<u16>);
 
-/// The endpoint name that the importer uses for the cache, database or broker that `operation` calls. `None` for other
-/// operations.
-fn store_endpoint(operation: &Operation) -> Option<&'static str> {
+/// The kind of store that `operation` calls, if it calls one.
+pub(crate) fn store_role(operation: &Operation) -> Option<ServiceRole> {
     match operation.protocol {
-        Protocol::Database { store: StoreKind::Cache, .. } => Some("get"),
-        Protocol::Database { .. } => Some("read"),
-        Protocol::Messaging { .. } => Some("publish"),
-        _ => matches!(operation.kind, Kind::Producer | Kind::Consumer).then_some("publish"),
+        Protocol::Database { store: StoreKind::Cache, .. } => Some(ServiceRole::Cache),
+        Protocol::Database { .. } => Some(ServiceRole::Database),
+        Protocol::Messaging { .. } => Some(ServiceRole::Broker),
+        _ => matches!(operation.kind, Kind::Producer | Kind::Consumer).then_some(ServiceRole::Broker),
     }
 }
 
@@ -106,7 +106,7 @@ fn services(
     // it.
     let without_caller = |client @ (caller, operation, peer): &Client| {
         let mut peer = operations[*peer as usize].clone();
-        let is_store = store_endpoint(&operations[*operation as usize]).is_some();
+        let is_store = store_role(&operations[*operation as usize]).is_some();
         if is_store && names.find(&peer.peer_service) == Some(*caller as usize) {
             peer.peer_service.clear();
         }
@@ -119,9 +119,9 @@ fn services(
     };
     let taken: BTreeSet<usize> = peers.values().filter_map(|peer| named(names, peer)).collect();
     // Collect the data store addresses that match no service, keyed by (calling service, kind of store).
-    let mut unmatched: BTreeMap<(u32, &str), BTreeSet<Address<'_>>> = BTreeMap::new();
+    let mut unmatched: BTreeMap<(u32, ServiceRole), BTreeSet<Address<'_>>> = BTreeMap::new();
     for ((caller, operation, _), peer) in &peers {
-        let kind = store_endpoint(&operations[*operation as usize]);
+        let kind = store_role(&operations[*operation as usize]);
         if let Some(kind) = kind.filter(|_| named(names, peer).is_none() && !peer.peer_host.is_empty()) {
             unmatched.entry((*caller, kind)).or_default().insert((&peer.peer_host, peer.peer_port));
         }
@@ -129,7 +129,7 @@ fn services(
     let mut found = BTreeMap::new();
     for (client @ (caller, operation, _), peer) in &peers {
         let operation = &operations[*operation as usize];
-        let kind = store_endpoint(operation);
+        let kind = store_role(operation);
         let addresses = kind.and_then(|kind| unmatched.get(&(*caller, kind))).map_or(0, BTreeSet::len);
         let configured = || {
             let store = configured_store(base, *caller, kind?).filter(|_| addresses <= 1)?;
@@ -149,7 +149,7 @@ fn services(
             let is_sibling = |other: &Client| {
                 let other = &operations[other.1 as usize];
                 let [own, theirs] = [operation, other].map(system);
-                store_endpoint(other) == kind && (own.is_empty() || theirs.is_empty() || own == theirs)
+                store_role(other) == kind && (own.is_empty() || theirs.is_empty() || own == theirs)
             };
             let own = peers.range((*caller, 0, 0)..=(*caller, u32::MAX, u32::MAX));
             let peers = own.filter(|(other, _)| is_sibling(other)).map(|(_, peer)| peer);
@@ -164,11 +164,11 @@ fn services(
     found
 }
 
-/// Finds the data store that `caller` calls in the base scenario and that has this `endpoint`. `None` unless there is
+/// Finds the data store that `caller` calls in the base scenario and that has this `role`. `None` unless there is
 /// exactly one.
-fn configured_store(base: &Base<'_>, caller: u32, endpoint: &str) -> Option<usize> {
+fn configured_store(base: &Base<'_>, caller: u32, role: ServiceRole) -> Option<usize> {
     let sites = base.endpoints_of(caller as usize).iter().flat_map(|candidate| &candidate.sites);
-    let is_store = |service: &usize| base.endpoints_of(*service).iter().any(|candidate| candidate.name == endpoint);
+    let is_store = |service: &usize| base.is_store(*service, role);
     let stores: BTreeSet<usize> = sites.map(|site| site.service).filter(is_store).collect();
     stores.first().copied().filter(|_| stores.len() == 1)
 }
@@ -187,7 +187,7 @@ fn label(operation: &Operation, peer: &Operation, has_twins: bool) -> Option<Str
         Protocol::Database { system, .. } if system.is_empty() => "database",
         Protocol::Database { system, .. } => system,
         Protocol::Messaging { system, .. } if !system.is_empty() => system,
-        _ if store_endpoint(operation).is_some() => "broker",
+        _ if store_role(operation).is_some() => "broker",
         Protocol::Rpc { method } if address.is_empty() => method.trim_matches('/').split('/').next()?,
         Protocol::Unknown if address.is_empty() => return None,
         _ if address.is_empty() => "external",

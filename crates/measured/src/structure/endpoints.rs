@@ -164,6 +164,15 @@ fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model
         );
         description = format!("{description} from {}", model.reference(caller));
     }
+    // Several statements of one caller have the same name, and an earlier calibration has numbered them in this order.
+    let is_taken = |name: &String| {
+        let mut own = model.endpoints.iter().filter(|own| own.service == service && own.route != Route::default());
+        own.any(|own| own.name == *name)
+    };
+    let numbered = (2..).map(|number| format!("{name}-{number}")).find(|name| !is_taken(name));
+    if let Some(numbered) = numbered.filter(|_| key.caller.is_some() && is_taken(&name)) {
+        name = numbered;
+    }
     let exactly = bases.iter().position(|endpoint| endpoint.name == name && !(is_dependency && endpoint.is_generic()));
     let named = exactly.or_else(|| {
         routes::named(bases, &key.route)

@@ -188,7 +188,10 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
 
 /// The period in which traces begin. It extends one mean interval beyond the last trace, so that the rate is unbiased.
 fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
-    let mut starts: Vec<u64> = traces.spans().chunk_by(|a, b| a.trace == b.trace).map(|trace| trace[0].start).collect();
+    // Health checks go on before and after the traffic.
+    let firsts = traces.spans().chunk_by(|a, b| a.trace == b.trace).map(|trace| &trace[0]);
+    let firsts = firsts.filter(|span| !traces.operations()[span.operation as usize].is_monitoring);
+    let mut starts: Vec<u64> = firsts.map(|span| span.start).collect();
     starts.order_by_key(|start| *start);
     let first = starts.first().copied().unwrap_or(0);
     let last = starts.last().copied().unwrap_or(0);

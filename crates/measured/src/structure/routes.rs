@@ -65,8 +65,10 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
     if !counted.method.is_empty() && !traced.method.is_empty() && counted.method != traced.method {
         return None;
     }
-    if counted.path == traced.path || words(&counted.label()) == words(&traced.label()) && !counted.path.contains('*') {
+    if counted.path == traced.path {
         return Some(usize::MAX);
+    } else if words(&counted.label()) == words(&traced.label()) && !counted.path.contains('*') {
+        return Some(usize::MAX - 1);
     }
     let [counted_parts, traced_parts] =
         [counted, traced].map(|route| route.path.split('/').filter(|part| !part.is_empty()).rev());
@@ -147,6 +149,7 @@ mod tests {
         assert!(score("GET /users/me", "GET /users/me") > score("GET /users/me", "GET /users/*"));
         assert!(score("GET /users/me", "GET /users/*") > score("GET /api/users/*", "GET /users/*"));
         assert!(score("GET /api/users/*", "GET /users/*").is_some());
+        assert!(score("GET /", "GET /") > score("GET /", "GET /*"));
         assert_eq!(score("POST /users/*", "GET /users/*"), None);
         assert_eq!(score("GET /orders/*", "GET /users/*"), None);
         assert_eq!(score("GET /users", "GET /"), None);

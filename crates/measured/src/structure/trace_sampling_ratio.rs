@@ -73,6 +73,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     let stated = traced.traces.sampling().map(|stated| (stated.ratio * kept, stated.evidence));
     let found = compared.or(given).or(stated);
     tracing::debug!(chosen = ?found, ?given, ?stated, complete_above = COMPLETE, "sampling ratio");
+    model.stated_sampling = Some(given.or(stated).map_or(kept, |(ratio, _)| ratio));
     model.sampling = found.map(|(ratio, _)| ratio);
     if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
         model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));

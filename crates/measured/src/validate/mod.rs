@@ -112,7 +112,9 @@ pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Valida
             .find(|objection| objection.is_mismatch == is_mismatch)
             .map(|objection| objection.text.clone())
     };
+    let suspect = whole.worst().and(whole.suspect.as_ref()).map(|suspect| format!(" In the simulation, {suspect}."));
     let mismatch = objection(true)
+        .map(|text| text + &suspect.unwrap_or_default())
         .or_else(|| whole.mismatch(if whole.has_rate { "At the recorded load," } else { "At a guessed load," }))
         .or_else(|| held_out.as_ref().and_then(|comparison| Some(comparison.mismatch(&comparison.part())? + changed)));
     let (verdict, summary, advice) = match (mismatch, &held_out) {

@@ -9,6 +9,7 @@ mod logs;
 mod metrics;
 mod noisy_recordings;
 mod queueing;
+mod reconciliation;
 mod round_trip;
 mod spans;
 mod support;

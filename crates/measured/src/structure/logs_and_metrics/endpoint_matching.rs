@@ -15,6 +15,8 @@ use crate::structure::{Part, Traced, routes};
 
 /// A route gets its own endpoint only if it has at least this fraction of the requests.
 const ROUTE_SHARE_MIN: f64 = 0.002;
+/// A route has more traces than counted requests if they exceed this multiple, plus this many standard deviations.
+const SURPLUS: (f64, f64) = (1.1, 4.0);
 const ERRATIC: &str = "fall again and again, as when several processes answer one scrape target";
 
 /// Matches request counts to services and endpoints. Each service uses the logs if possible, or else the metrics.
@@ -63,12 +65,34 @@ pub(in crate::structure) fn place(
     let logged: BTreeSet<usize> = counted.iter().map(|counts| counts.service).collect();
     counted.extend(from_metrics.into_iter().filter(|counts| !logged.contains(&counts.service)));
     remove_erratic(&mut counted, traced, placer.model);
+    join_by_totals(&mut counted, traced, placer.model);
     remove_unused(first_new, &mut counted, placer.model);
     if !placer.ignored.is_empty() {
         let note = format!("ignored requests that match no endpoint of the scenario: {}", listed(placer.ignored));
         model.notes.push(note + "; give a service its other names in `metadata.aliases`");
     }
     counted
+}
+
+/// Keeps the same requests from counting twice, under a counted route and under a traced one.
+///
+/// If some counted routes of a service match no traced route, and a traced route has more requests than were counted for
+/// it, the two sources name routes differently. The counts then give only the service's total, and the traces its mix.
+fn join_by_totals(counted: &mut [Counted], traced: &Traced<'_>, model: &mut Model) {
+    for (service, endpoints) in model.by_service().into_iter().enumerate() {
+        let own = || counted.iter().filter(|counts| counts.service == service);
+        let has_surplus = |index: &usize| {
+            let rate: f64 = own().filter(|counts| counts.endpoint == Some(*index)).filter_map(Counted::rate).sum();
+            let expected = rate * traced.seconds();
+            traced.roots(*index).count() as f64 > SURPLUS.0 * expected + SURPLUS.1 * (expected + 1.0).sqrt()
+        };
+        let is_untraced = |counts: &Counted| counts.endpoint.is_some_and(|index| traced.count(index) == 0);
+        if own().any(|counts| is_untraced(counts) && counts.rate().is_some()) && endpoints.iter().any(has_surplus) {
+            let name = &model.services[service].name;
+            model.notes.push(format!("the counted and the traced routes of {name} differ, so the traces give the mix"));
+            counted.iter_mut().filter(|counts| counts.service == service).for_each(|counts| counts.endpoint = None);
+        }
+    }
 }
 
 /// Drops the erratic counters of services that have traces to use instead. A counter is erratic if it keeps falling,
