@@ -6,6 +6,7 @@ mod assumptions;
 mod calibration;
 mod calibration_report;
 mod configuration;
+mod host;
 mod inputs;
 mod output;
 
@@ -41,13 +42,16 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     ensure!(!inputs.is_empty() || args.assume.is_none(), "--assume applies only to configuration files");
     if args.into.is_some() || inputs.is_empty() {
         return match uncalibrated(&inputs, args)? {
-            Ok(source) => calibration::calibrate(&source, &recordings, None, args, console),
+            Ok(source) => {
+                let source = host::Facts::default().add_to(source, args.cores, recordings.machine_cores())?;
+                calibration::calibrate(&source, &recordings, None, args, console)
+            }
             Err(errors) => Ok(invalid(&errors, console)),
         };
     }
     let (imported, draft) = configuration::convert(inputs, args)?;
     let source = match assumptions::apply(Source::new(UNSAVED, draft.text()), args.assume.as_deref(), console) {
-        Ok(source) => source,
+        Ok(source) => host::Facts::of(&imported.system).add_to(source, args.cores, recordings.machine_cores())?,
         Err(errors) => return Ok(invalid(&errors, console)),
     };
     // Validate the scenario and build the summary in parallel, because both are slow for a large system. With

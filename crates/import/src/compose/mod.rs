@@ -7,6 +7,7 @@
 
 mod command_and_environment;
 mod configuration_errors;
+mod host;
 mod host_name_redaction;
 mod merge;
 mod mounts;
@@ -57,11 +58,15 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     let empty = System::default();
     let private = PrivateHosts::new(Hosts::new(&known, &empty), &project.templates);
     let mut shared = command_and_environment::Shared { lists: Default::default(), private };
-    for (name, node) in services {
+    let is_started = |node: &&Node| {
         let is_on =
             |profile: &Node| profile.peek().is_some_and(|name| profiles.contains("*") || profiles.contains(name));
         let own = one_or_more(node.key("profiles")).unwrap_or_default();
-        if !own.is_empty() && !own.iter().any(is_on) {
+        own.is_empty() || own.iter().any(is_on)
+    };
+    reading.system.host = host::read(&Vec::from_iter(services.iter().map(|(_, node)| node).filter(is_started)));
+    for (name, node) in services {
+        if !is_started(&node) {
             reading.system.not_started.push(name.clone());
             continue;
         }

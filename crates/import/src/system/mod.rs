@@ -76,6 +76,9 @@ pub struct System {
     /// The errors of files and objects that were skipped.
     #[serde(skip)]
     pub errors: Vec<ImportError>,
+    /// The one machine on which a Compose project runs.
+    #[serde(skip)]
+    pub(crate) host: Option<Host>,
     /// The files in an imported folder that could affect traffic, but were not read.
     #[serde(skip)]
     pub(crate) unread: Vec<ImportError>,
@@ -186,5 +189,29 @@ impl System {
 
     pub(crate) fn service(&self, name: &str) -> Option<&Service> {
         self.service_position(name).map(|at| &self.services[at])
+    }
+}
+
+/// The machine of a Compose project.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Host {
+    /// The number of cores, if every container is pinned to the same ones.
+    pub(crate) cores: Option<u32>,
+}
+
+impl System {
+    /// Whether the system is a Compose project, all of which runs on one machine.
+    pub fn has_one_host(&self) -> bool {
+        self.host.is_some() && self.workloads.iter().all(|workload| workload.kind == "Container")
+    }
+
+    /// The number of cores to which `cpuset` confines all containers of a Compose project.
+    pub fn host_cores(&self) -> Option<u32> {
+        self.host.filter(|_| self.has_one_host())?.cores
+    }
+
+    /// The names of the workloads whose image is that of a proxy.
+    pub fn proxies(&self) -> impl Iterator<Item = &str> {
+        self.workloads.iter().filter(|own| own.role() == Role::Proxy).map(|own| own.name.as_str())
     }
 }
