@@ -8,6 +8,7 @@ mod help_examples;
 mod review;
 mod study;
 mod suite;
+mod verify;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -23,6 +24,7 @@ pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, SweepGate, TuneArgs,
 };
 pub(crate) use suite::{FmtArgs, LspArgs, TestArgs};
+pub(crate) use verify::VerifyArgs;
 
 /// A deterministic discrete-event simulator for capacity planning and chaos engineering
 #[derive(Debug, Parser)]
@@ -93,6 +95,8 @@ pub(crate) enum CliCommand {
     /// Find the highest load at which the checks pass, or the cheapest sizes for a target load
     #[command(after_help = help_examples::CAPACITY)]
     Capacity(CapacityArgs),
+    /// Replay a load test on a scenario, and fail if the prediction is off
+    Verify(VerifyArgs),
     /// Test whether a change to the configuration makes the system less resilient, and name the responsible lines
     #[command(after_help = help_examples::REVIEW)]
     Review(ReviewArgs),
@@ -523,6 +527,9 @@ pub(crate) struct ImportArgs {
     /// File of variables for Compose, instead of .env; repeatable
     #[arg(help_heading = COMPOSE, long, value_name = "FILE")]
     pub(crate) env_file: Vec<String>,
+    /// Number of cores of the one machine on which all services run
+    #[arg(help_heading = COMPOSE, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=8192))]
+    pub(crate) cores: Option<u32>,
     /// Share of the requests that have a trace, such as 10% or 0.1, if no log or metric counts them
     #[arg(help_heading = TELEMETRY, long, value_name = "SHARE", value_parser = sample_ratio)]
     pub(crate) sample_ratio: Option<f64>,

@@ -17,7 +17,7 @@ pub(crate) enum Exit {
     /// file is not formatted.
     Regression = 4,
     /// A check failed, a search found a violated goal, a load is above the capacity, a task is not solved, a
-    /// durability target is missed, or a strict import left something out.
+    /// durability target is missed, a scenario does not predict a load test, or a strict import left something out.
     CheckFailed = 99,
     /// The command was interrupted with Ctrl-C. Completed work is kept.
     Interrupted = 130,

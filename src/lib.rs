@@ -51,6 +51,7 @@ mod scenario_files;
 mod shell_command;
 mod stored_results;
 mod study;
+mod text_table;
 mod threads;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};

@@ -1,4 +1,5 @@
-//! Writes the results folder of a run, study, search, capacity plan, review or test suite. See docs/reference/output.md.
+//! Writes the results folder of a run, study, search, capacity plan, review, verification or test suite.
+//! See docs/reference/output.md.
 //!
 //! Results are written to a temporary folder and moved into place in one step, so a crash never leaves a partial set.
 //! A folder is replaced only if it has a gameday manifest, and then only the files that the manifest lists. Files that
@@ -33,6 +34,7 @@ pub(crate) enum Kind {
     Capacity,
     Review,
     Tests,
+    Verification,
 }
 
 impl Kind {
@@ -44,6 +46,7 @@ impl Kind {
             Kind::Capacity => "capacity plan",
             Kind::Review => "review",
             Kind::Tests => "test suite",
+            Kind::Verification => "verification",
         }
     }
 }
@@ -246,6 +249,7 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
         Some(manifest) if manifest.get("capacity").is_some() => Some(Kind::Capacity),
         Some(manifest) if manifest.get("review").is_some() => Some(Kind::Review),
         Some(manifest) if manifest.get("tests").is_some() => Some(Kind::Tests),
+        Some(manifest) if manifest.get("verify").is_some() => Some(Kind::Verification),
         Some(manifest) if manifest.get("study").is_none() => Some(Kind::Run),
         Some(_) => Some(Kind::Study),
         None if legacy_sweep::plan(place).is_some() => Some(Kind::Study),

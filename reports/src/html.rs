@@ -19,6 +19,7 @@ mod scorecard;
 mod study;
 mod suite;
 mod table;
+mod verification;
 
 use std::fmt::Write as _;
 
@@ -30,6 +31,7 @@ pub use study::{study, study_with_findings};
 pub use self::capacity::capacity;
 #[doc(hidden)]
 pub use self::suite::suite;
+pub use self::verification::verification;
 use crate::metrics_by_subject::subject_ranking::{Ranking, Role};
 use crate::metrics_by_subject::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;

@@ -87,6 +87,8 @@ mod summary;
 pub mod terminal;
 pub mod trace;
 pub mod verdict;
+#[doc(hidden)]
+pub mod verification;
 mod worst_incident_summary;
 
 #[cfg(test)]

@@ -24,3 +24,4 @@ pub(crate) mod snapshot;
 pub(crate) mod sweep;
 pub(crate) mod test;
 pub(crate) mod tune;
+pub(crate) mod verify;

@@ -229,6 +229,8 @@ guides! {
     custom_strategies: "custom-strategies",
     distributed_runs: "distributed-runs",
     editors: "editors",
+    load_tests: "load-tests",
+    unknowns: "unknowns",
     fault_search: "fault-search",
     import: "import",
     llm_serving: "llm-serving",

@@ -32,6 +32,7 @@ mod shaded_periods;
 mod study;
 pub(crate) mod style;
 mod titles_and_axes;
+mod verification;
 
 #[cfg(test)]
 mod tests;
@@ -123,6 +124,12 @@ pub(crate) fn study_plots_for_page(results: &StudyResults, variants: Option<&Ser
 /// The chart of a capacity curve, if the curve has any points.
 pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot> {
     let charts = Vec::from_iter(capacity::chart(curve));
+    for_page(&charts, drawn(&charts, &WIDE))
+}
+
+/// The chart of each load test that has a prediction.
+pub(crate) fn verification_for_page(tests: &[crate::verification::ComparedTest]) -> Vec<PagePlot> {
+    let charts = Vec::from_iter(tests.iter().enumerate().filter_map(verification::chart));
     for_page(&charts, drawn(&charts, &WIDE))
 }
 

@@ -10,6 +10,7 @@ use import::File;
 use import::layout::{Input, is_configuration, read_to_end};
 use measured::Recordings;
 use sim_core::text::decode;
+use telemetry::load_tests::LoadTest;
 
 use crate::console::Console;
 use crate::progress::StepReporter;
@@ -125,6 +126,10 @@ fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Res
         bytes = decode(bytes).with_context(unreadable)?.into_bytes();
     }
     let start = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+    anyhow::ensure!(
+        !LoadTest::is_one(start),
+        "{name} has the results of a load test; import the other files, then compare with `gameday verify SCENARIO {name}`"
+    );
     if Recordings::is_telemetry(&name, start) && !is_configuration(&name, &String::from_utf8_lossy(start)) {
         let size = fs::metadata(path).map_or(0, |metadata| metadata.len());
         let input =

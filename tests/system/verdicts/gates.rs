@@ -145,6 +145,8 @@ fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
         "search" => &[("search harmed.ron --runs 12", 99)],
         // `advise` may find a fix, which `assert_no_gate_passes` runs. `mcp` and `play` call the other commands.
         "advise" | "mcp" | "play" => &[],
+        // `verify` judges the accuracy of a scenario, which may well predict harm.
+        "verify" => &[],
         "check" | "fmt" | "lsp" | "explain" | "list" | "durability" | "new" | "import" | "completions" | "man"
         | "reference" | "help" => &[],
         other => panic!("add the subcommand {other} to this test"),

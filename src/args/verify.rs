@@ -1,0 +1,31 @@
+//! Arguments of `verify`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::{CHECKS, Format, Overrides, RESULTS, RUNS};
+
+#[derive(Debug, Args)]
+pub(crate) struct VerifyArgs {
+    /// Scenario file or built-in name
+    #[arg(value_name = "FILE")]
+    pub(crate) file: String,
+    /// Results of k6, Locust or JMeter; each file is one test
+    #[arg(value_name = "RECORDING", required = true)]
+    pub(crate) recordings: Vec<PathBuf>,
+    /// The workload that the test stands for [default: the only one]
+    #[arg(help_heading = RUNS, long, value_name = "NAME")]
+    pub(crate) workload: Option<String>,
+    #[command(flatten)]
+    pub(crate) overrides: Overrides,
+    /// Exit with code 99 also if the verdict is inconclusive
+    #[arg(help_heading = CHECKS, long)]
+    pub(crate) fail_on_inconclusive: bool,
+    /// Folder for the results [default: results/NAME-verify]
+    #[arg(help_heading = RESULTS, long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
+    /// Output format
+    #[arg(help_heading = RESULTS, long, default_value = "human")]
+    pub(crate) format: Format,
+}

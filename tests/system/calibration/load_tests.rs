@@ -1,0 +1,63 @@
+//! Tests `gameday verify` with load tests of a server whose behaviour is known.
+
+use std::fmt::Write as _;
+
+use gameday_test_support::fixtures::telemetry::{EPOCH, Servers, Traces};
+use serde_json::Value;
+
+use crate::support::scratch::Scratch;
+
+const SCENARIO: &str = r#"Scenario(
+    name: "api",
+    duration: "5min",
+    services: { "api": (workers: 4, endpoints: { "get": [Work(LogNormal(mean: "40ms", cv: 0.2))] }) },
+    workloads: { "users": (to: "api/get", users: (count: 3, think: "1s")) },
+    unknowns: { "workers": (range: Setting(path: "services.api.workers", best: "4", worst: "1")) },
+)"#;
+
+/// The JMeter results of one minute of Poisson arrivals at a server with `workers`. Clients give up after 2 s.
+fn results(rate: f64, workers: usize) -> String {
+    let (mut random, mut servers) = (Traces::default(), Servers(vec![0.0; workers]));
+    let mut text = "timeStamp,elapsed,label,responseCode,success\n".to_owned();
+    let mut at = 0.0;
+    while at < 60_000.0 {
+        let elapsed = servers.serve(at, random.about(40.0)).1 - at;
+        let outcome =
+            if elapsed < 2e3 { "200,true" } else { "Non HTTP response code: java.net.SocketTimeoutException,false" };
+        writeln!(text, "{:.0},{:.0},get,{outcome}", 1e3 * EPOCH as f64 + at, elapsed.min(2e3)).unwrap();
+        at -= libm::log(random.uniform()) * 1e3 / rate;
+    }
+    text
+}
+
+#[test]
+fn a_scenario_is_verified_only_by_the_tests_that_it_predicts() {
+    let scratch = Scratch::new("verify", "api.ron", SCENARIO);
+    for (file, rate, workers) in [("calm.jtl", 10.0, 4), ("overload.jtl", 140.0, 4), ("small.jtl", 40.0, 1)] {
+        scratch.write(file, &results(rate, workers));
+    }
+    assert!(scratch.expect(0, "verify api.ron calm.jtl overload.jtl").contains("predicts 2 of 2 load tests"));
+    let output = scratch.expect(99, "verify api.ron calm.jtl small.jtl");
+    assert!(output.contains("would agree if `services.api.workers` were 1."), "{output}");
+    let data: Value = serde_json::from_str(&scratch.read("results/api-verify/verify.json")).unwrap();
+    assert_eq!([&data["verdict"], &data["tests"][0]["verdict"]], ["fail", "pass"]);
+    assert!(scratch.read("results/api-verify/plots/test-2.svg").contains("predicted"));
+    scratch.expect(99, r#"verify api.ron calm.jtl --set services.api.endpoints.get=[Work("20ms")]"#);
+    assert_eq!(scratch.read("api.ron"), SCENARIO);
+}
+
+#[test]
+fn too_few_requests_are_inconclusive_and_other_files_are_errors() {
+    let scratch = Scratch::new("verify-errors", "api.ron", SCENARIO);
+    scratch.write("few.jtl", &results(0.4, 4));
+    assert!(scratch.expect(0, "verify api.ron few.jtl").contains("inconclusive"));
+    scratch.expect(99, "verify api.ron few.jtl --fail-on-inconclusive");
+    scratch.write("torn.jtl", &(results(10.0, 4) + &"1767607200000,,get,500,false\n".repeat(50)));
+    assert!(scratch.expect(99, "verify api.ron torn.jtl --fail-on-inconclusive").contains("Too many lines"));
+    let late = r#"--set faults=[(what:Errors("100%"),when:At("4min"))]"#;
+    scratch.write("calm.jtl", &results(10.0, 4));
+    scratch.expect(0, &format!("verify api.ron calm.jtl --fail-on-inconclusive {late}"));
+    assert!(scratch.expect(1, "verify api.ron api.ron").contains("expected the JSON, CSV or summary of k6"));
+    assert!(scratch.expect(1, "verify api.ron few.jtl --workload x").contains("known: users"));
+    assert!(scratch.expect(1, "import few.jtl").contains("gameday verify"));
+}
