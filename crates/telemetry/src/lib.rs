@@ -14,8 +14,10 @@ mod request_statistics;
 pub mod route;
 pub mod time;
 pub mod traces;
+mod window;
 
 use std::io::Read;
+use std::ops::Range;
 
 pub use request_statistics::{Interval, Latency, RequestStats, ServiceName, Vantage};
 
@@ -31,7 +33,7 @@ pub struct Telemetry {
     pub metrics: metrics::Metrics,
 }
 
-/// User-supplied details of a log's format that cannot be detected from the file.
+/// The period to read, and the details of a log's format that cannot be detected from the file.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ReadOptions {
@@ -40,6 +42,8 @@ pub struct ReadOptions {
     pub duration_unit: Option<f64>,
     /// The nginx `log_format` or Apache `LogFormat` of text logs.
     pub log_format: Option<String>,
+    /// The period to read, in seconds since 1970. A trace belongs to the time at which it starts.
+    pub window: Option<Range<f64>>,
 }
 
 /// What was read from one file.
@@ -58,6 +62,10 @@ pub struct FileReport {
     pub broken: u64,
     /// The line number of the first record that could not be parsed, starting at 1.
     pub first_broken: u64,
+    /// The period of the records that were used, in seconds since 1970.
+    pub period: Option<Range<u64>>,
+    /// The period that the file covers, in seconds since 1970, if all of it is outside [`ReadOptions::window`].
+    pub outside_window: Option<Range<u64>>,
 }
 
 /// A callback that maps a name in the telemetry to the matching service of the scenario, if there is one.

@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::error::ReadError;
 use crate::logs::{self, Logs};
 use crate::metrics::{self, Metrics};
+use crate::window::Window;
 use crate::{FileReport, ReadOptions, Telemetry};
 
 pub(super) struct Records<'a> {
@@ -29,6 +30,9 @@ pub(super) struct Records<'a> {
 
 impl<'a> Records<'a> {
     pub(super) fn new(telemetry: &'a mut Telemetry, file: &str, options: &'a ReadOptions) -> Self {
+        for window in windows(telemetry) {
+            *window = Window::new(options.window.as_ref());
+        }
         Records {
             telemetry,
             options,
@@ -152,7 +156,13 @@ impl<'a> Records<'a> {
             _ => metrics,
         };
         self.report.format = format.unwrap_or(self.report.format);
+        self.report.period = windows(self.telemetry).iter().find_map(|window| window.covered());
+        self.report.outside_window = windows(self.telemetry).iter().find_map(|window| window.missed());
     }
+}
+
+fn windows(telemetry: &mut Telemetry) -> [&mut Window; 3] {
+    [&mut telemetry.traces.window, &mut telemetry.logs.window, &mut telemetry.metrics.window]
 }
 
 /// Strips the folders from a path, so that a generated scenario cites the file by the same name on any machine.

@@ -26,6 +26,7 @@ pub(crate) use reader::is_line;
 use record::{Format, Origin};
 use store::{Entry, Store};
 
+use crate::window::Window;
 use crate::{RequestStats, Resolver};
 
 /// The entries of all access logs.
@@ -34,6 +35,7 @@ pub struct Logs {
     store: Store,
     streams: Vec<Stream>,
     file: reader::File,
+    pub(crate) window: Window,
     /// The number of health checks and scrapes.
     monitoring: u64,
     /// The number of requests that a proxy answered by itself.

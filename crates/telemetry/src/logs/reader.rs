@@ -138,6 +138,9 @@ impl Logs {
             }
             return true;
         };
+        if !self.window.admits(record.time) {
+            return true;
+        }
         self.file.scratch.clear();
         route::write_template(record.address, &mut self.file.scratch);
         if record.status == 101 {

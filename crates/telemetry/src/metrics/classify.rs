@@ -142,6 +142,19 @@ pub(super) fn named(name: &str, labels: &mut Labels, is_native: bool) -> Result<
     Ok(class)
 }
 
+/// Whether [`named`] accepts this name as a counter, a histogram or a summary, with the labels that favour it.
+pub(super) fn may_use(name: &str) -> bool {
+    let name = name.replace('.', "_");
+    let own = name.split('_').next().filter(|word| !is_in(COVERED_PREFIXES, word)).unwrap_or_default();
+    ["", "1"].iter().any(|bound| {
+        let mut labels = Labels::default();
+        for (label, value) in [("le", *bound), ("direction", "inbound"), ("span_kind", "server"), ("job", own)] {
+            labels.set(label, value);
+        }
+        named(&name, &mut labels, false).is_ok()
+    })
+}
+
 fn metric(name: &str, part: Option<Part>, labels: &Labels, is_native: bool) -> Result<Class, Unused> {
     let family = family_of(name);
     let suffix = &name[family.len()..];

@@ -36,6 +36,7 @@ use interval_amounts::Series;
 use known_families::{Origin, Role};
 use store::{Name, Store};
 
+use crate::window::Window;
 use crate::{RequestStats, Resolver, ServiceName};
 
 /// The series of all files.
@@ -43,6 +44,7 @@ use crate::{RequestStats, Resolver, ServiceName};
 pub struct Metrics {
     store: Store,
     file: File,
+    pub(crate) window: Window,
     /// The number of files that were finished.
     file_count: usize,
     /// The files in which a query for errors returned no series. Each maps to the service name that its file name
@@ -86,6 +88,12 @@ pub struct CpuUsage {
 }
 
 impl Metrics {
+    /// Whether series with this metric name could be used, given suitable labels.
+    #[doc(hidden)]
+    pub fn may_use(name: &str) -> bool {
+        classify::may_use(name)
+    }
+
     /// The period that the series cover, in seconds since 1970; `None` if there is only one sample of each.
     pub fn period(&self) -> Option<Range<f64>> {
         let families = self.store.families.values().filter(|family| family.kind.role != Role::Cores);
@@ -217,6 +225,8 @@ impl Metrics {
         // for either, use the unit that the format specifies.
         let in_milliseconds = is_text && !file.is_open_metrics;
         let seconds = |time: f64| if time >= 1e11 || in_milliseconds && time < 1e8 { time / 1e3 } else { time };
+        // A scrape without timestamps has the time 0.
+        file.store.retain(&mut |time| time == 0.0 || self.window.admits(seconds(time)));
         self.store.merge(file.store, self.file_count, &seconds);
         self.file_count += 1;
         format

@@ -92,6 +92,18 @@ impl Store {
         known.is_instant |= series.is_instant;
     }
 
+    /// Removes the samples whose time is not wanted, and the series and families that are then empty.
+    pub(super) fn retain(&mut self, is_wanted: &mut dyn FnMut(f64) -> bool) {
+        self.families.retain(|_, family| {
+            family.members.retain(|_, parts| {
+                parts.series.values_mut().for_each(|series| series.points.retain(|(time, _)| is_wanted(*time)));
+                parts.series.retain(|_, series| !series.points.is_empty());
+                !parts.series.is_empty()
+            });
+            !family.members.is_empty()
+        });
+    }
+
     /// Moves the series of file number `file` into this store. `seconds` converts their timestamps, which are
     /// rounded to milliseconds as in Prometheus.
     pub(super) fn merge(&mut self, other: Store, file: usize, seconds: &dyn Fn(f64) -> f64) {

@@ -4,6 +4,7 @@
 //! OpenTracing tags.
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 use sim_core::rng::{hash_name, hash_words};
 
@@ -20,6 +21,8 @@ use crate::route;
 /// A span may end up to this many nanoseconds before it starts, to allow for clock adjustments. Beyond that, it is
 /// dropped.
 const MAX_CLOCK_STEP: u64 = 1_000_000_000;
+/// Spans that start up to this many seconds outside the window are stored, because their trace may cross its edge.
+const MARGIN_S: f64 = 120.0;
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
 
@@ -84,6 +87,11 @@ impl Traces {
         let Some((start, end)) = raw.start.zip(raw.end).filter(is_valid) else {
             return self.unfinished.add(&raw.name);
         };
+        let seconds = start as f64 / 1e9;
+        let is_near = |period: &Range<f64>| (period.start - MARGIN_S..period.end + MARGIN_S).contains(&seconds);
+        if !self.window.admits(seconds) && !self.window.period.as_ref().is_some_and(is_near) {
+            return;
+        }
         let trace = ids::trace_hash(raw.trace);
         if !self.store.accepts(trace) {
             return;

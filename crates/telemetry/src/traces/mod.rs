@@ -31,10 +31,13 @@ pub use span::{
 };
 use span_cleanup::View;
 
+use crate::window::Window;
+
 /// The spans of all files. Above a fixed number of spans, whole traces are dropped by a hash of their ID.
 #[derive(Debug, Default)]
 pub struct Traces {
     store: store::Store,
+    pub(crate) window: Window,
     processes: interning::Processes,
     operations: interning::Operations,
     /// The operations of spans whose instrumentation scope comes later in the file.
@@ -95,7 +98,7 @@ impl Tally {
 
 impl Traces {
     fn view(&self) -> &View {
-        self.view.get_or_init(|| View::new(&self.store, self.operations()))
+        self.view.get_or_init(|| View::new(&self.store, self.operations(), self.window.period.as_ref()))
     }
 
     /// The spans without duplicates, ordered by trace, start and ID.

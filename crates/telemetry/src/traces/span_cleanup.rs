@@ -1,5 +1,8 @@
 //! Prepares the stored spans for use: removes outlying dates, makes IDs unique, and sorts.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 use sim_core::rng::hash_words;
 
 use super::store::Store;
@@ -19,10 +22,13 @@ pub(super) struct View {
 }
 
 impl View {
-    pub(super) fn new(store: &Store, operations: &[Operation]) -> View {
+    pub(super) fn new(store: &Store, operations: &[Operation], window: Option<&Range<f64>>) -> View {
         let mut store = store.clone();
         store.compact();
         let mut spans = store.spans;
+        if let Some(window) = window {
+            keep_traces_that_start_in(window, &mut spans);
+        }
         let (earliest, latest) = plausible_period(&spans);
         let mut outliers = Dropped::default();
         spans.retain(|span| {
@@ -39,6 +45,14 @@ impl View {
         let kept_share = store.threshold.map_or(1.0, |threshold| threshold as f64 / u64::MAX as f64);
         View { spans, kept_share, duplicates: store.duplicates, oversized: store.oversized.len() as u64, outliers }
     }
+}
+
+/// `spans` must be sorted by trace.
+fn keep_traces_that_start_in(window: &Range<f64>, spans: &mut Vec<Span>) {
+    let start = |trace: &[Span]| trace.iter().map(|span| span.start).min().unwrap_or(0) as f64 / 1e9;
+    let traces = spans.chunk_by(|a, b| a.trace == b.trace).filter(|trace| window.contains(&start(trace)));
+    let kept = BTreeSet::from_iter(traces.map(|trace| trace[0].trace));
+    spans.retain(|span| kept.contains(&span.trace));
 }
 
 /// Returns the range of plausible span start times. Spans outside it are outliers.
