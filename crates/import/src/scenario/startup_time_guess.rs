@@ -2,11 +2,13 @@
 
 use super::span;
 use crate::field_accounting::Omission;
-use crate::ron_output::{Entry, field};
+use crate::ron_output::{Entry, field, fields};
 use crate::system::{Application, Probe, System, Workload};
 use crate::value_origin::Origin;
 
 const STARTUP_SECONDS: f64 = 5.0;
+/// A guess varies by this fraction to each side, so that the timers of replicas do not fall into step.
+const JITTER: f64 = 0.1;
 /// A probe deadline below this many seconds is treated as too tight, because few applications reliably start so fast.
 const TIGHT_SECONDS: f64 = 2.0;
 
@@ -18,9 +20,14 @@ pub(super) fn startup(workload: &Workload) -> Entry {
 
 pub(super) fn startup_of(application: &Application, probe: Option<&Probe>) -> Entry {
     let (typical, runtime) = typical(application);
+    let about = |seconds: f64| {
+        let end = |name, factor: f64| field(name, span((seconds * factor * 100.0).round() / 100.0));
+        let jittered = fields("Uniform", vec![end("low", 1.0 - JITTER), end("high", 1.0 + JITTER)]);
+        field("startup", if seconds > 0.0 { jittered } else { span(0.0) })
+    };
     match probe.map(allowed).filter(|allowed| *allowed < typical) {
-        Some(allowed) => field("startup", span(allowed)).guessed("its probes would kill a container that took longer"),
-        None => field("startup", span(typical)).guessed(format!("typical of {runtime}")),
+        Some(allowed) => about(allowed).guessed("its probes would kill a container that took longer"),
+        None => about(typical).guessed(format!("typical of {runtime}")),
     }
 }
 
