@@ -38,6 +38,8 @@ pub mod catalog;
 mod csv_recordings;
 mod data_files;
 pub mod extensions;
+#[doc(hidden)]
+pub mod guessed_unknowns;
 pub mod inputs;
 pub mod layout;
 mod scenario_template;
@@ -71,9 +73,13 @@ pub struct Loaded {
 
 impl Loaded {
     /// Fills in the defaults of a valid `scenario`.
-    fn new(mut scenario: Scenario, inputs: Inputs, source: &Source) -> Loaded {
+    fn new(mut scenario: Scenario, mut inputs: Inputs, source: &Source) -> Loaded {
         scenario.fill_in();
-        Loaded { scenario, inputs, text: source.text().to_owned(), guesses: source.guesses() }
+        let guesses = source.guesses();
+        if !guesses.is_empty() {
+            inputs.extensions.guessed = guessed_unknowns::of(&scenario, &inputs, source);
+        }
+        Loaded { scenario, inputs, text: source.text().to_owned(), guesses }
     }
 
     /// Serialises the scenario to RON, including all defaults and its [`extensions`].
@@ -89,6 +95,7 @@ impl Loaded {
         for section in ["faults", "actions", "releases", "pipelines"] {
             inputs.extensions.remove(section);
         }
+        inputs.extensions.trust_guesses();
         Loaded { scenario: self.scenario.uneventful(), inputs, text: self.text.clone(), guesses: self.guesses.clone() }
     }
 }

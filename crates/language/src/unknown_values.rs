@@ -2,11 +2,13 @@
 
 use gameday_syntax::tree::Item;
 use sim_core::dist::Distribution;
-use sim_core::{Cores, SimDuration};
+use sim_core::{Bytes, Cores, SimDuration};
 
+use crate::guessed_unknowns::startup_limit;
 use crate::inputs::Inputs;
+use crate::layout::each_call;
 use crate::schema::unknowns::UNKNOWNS;
-use crate::schema::{Scenario, Step, UnknownRange, split_reference};
+use crate::schema::{Call, Scenario, Step, UnknownRange, split_reference, walk};
 use crate::validate;
 
 /// The name of the node pool that stands for the one machine of a system.
@@ -15,10 +17,26 @@ pub const HOST: &str = "host";
 const HOST_REQUEST_MILLI: u64 = 1;
 /// The number of steps into which a range is divided.
 const STEPS: u32 = 32;
+/// A start-up time varies by this fraction to each side, so that the timers of replicas do not fall into step.
+const JITTER: f64 = 0.1;
+/// The endpoint that stands for one round trip of opening a connection.
+const HANDSHAKE: &str = "connection-setup";
+/// The number of services that a message names.
+const NAMED_MAX: usize = 3;
 
 /// The node pool of a host with `cores`, in RON. Its memory is not a limit.
-pub fn host_pool(cores: u32) -> String {
+fn host_pool(cores: u32) -> String {
     format!(r#"(count: 1, cpu: "{cores}", memory: "1024GiB", pods: 1000)"#)
+}
+
+/// Puts all services on one host with `cores`, which settles that unknown.
+pub fn set_host(scenario: &mut Item, cores: u32) {
+    scenario.entry("nodes", "{}").set(HOST, Item::new(host_pool(cores)));
+    scenario.at_mut(&["unknowns"]).into_iter().for_each(|unknowns| unknowns.remove(HOST));
+    // Docker does not reserve CPU, so a reservation must not keep a container from starting.
+    let services = scenario.at_mut(&["services"]).into_iter().flat_map(Item::members_mut);
+    services.filter_map(|own| own.at_mut(&["pod"])).for_each(|pod| pod.remove("cpu"));
+    place_on_host(scenario);
 }
 
 /// Gives each service without a CPU request that of a container, if the scenario's only node pool is the [`HOST`].
@@ -42,6 +60,11 @@ impl UnknownRange {
             UnknownRange::ServiceTime { .. } => "the factor on all service times".to_owned(),
             UnknownRange::CpuTime { of, .. } => format!("the factor on the CPU time of {of}"),
             UnknownRange::Calls { to, .. } => format!("the number of calls to {to} in a row"),
+            UnknownRange::ConnectionSetup { from, to, .. } => {
+                format!("the number of round trips with which a request of {from} connects to {to}")
+            }
+            UnknownRange::StartupTime { of, .. } => format!("the start-up time of {}", names(of)),
+            UnknownRange::MemoryUse { of, .. } => format!("the fraction of the memory limit in use by {}", names(of)),
         }
     }
 
@@ -51,9 +74,14 @@ impl UnknownRange {
         match self {
             UnknownRange::Setting { best, worst, .. } => settings_between(best, worst),
             UnknownRange::HostCores { low, high } => counts(*high, *low),
-            UnknownRange::Calls { low, high, .. } => counts(*low, *high),
-            UnknownRange::ServiceTime { low, high } | UnknownRange::CpuTime { low, high, .. } => {
-                between(*low, *high, &rounded)
+            UnknownRange::Calls { low, high, .. } | UnknownRange::ConnectionSetup { low, high, .. } => {
+                counts(*low, *high)
+            }
+            UnknownRange::ServiceTime { low, high }
+            | UnknownRange::CpuTime { low, high, .. }
+            | UnknownRange::MemoryUse { low, high, .. } => between(*low, *high, &rounded),
+            UnknownRange::StartupTime { low, high, .. } => {
+                between(low.as_secs_f64(), high.as_secs_f64(), &|seconds| format!("{}s", rounded(seconds)))
             }
         }
     }
@@ -77,6 +105,22 @@ impl UnknownRange {
             }
             UnknownRange::ServiceTime { .. } => scale_times(scenario, None, number()?, true)?,
             UnknownRange::CpuTime { of, .. } => scale_times(scenario, Some(of), number()?, false)?,
+            UnknownRange::ConnectionSetup { from, to, .. } => add_handshakes(scenario, (from, to), number()? as usize),
+            UnknownRange::StartupTime { of, .. } => {
+                let seconds = value.parse::<SimDuration>().map_err(|error| error.to_string())?.as_secs_f64();
+                for (_, service) in scenario.services.iter_mut().filter(|(name, _)| of.contains(name)) {
+                    let mean = SimDuration::from_secs_f64(seconds.min(startup_limit(service)));
+                    let (low, high) = (mean.scale(1.0 - JITTER), mean.scale(1.0 + JITTER));
+                    let jittered = Distribution::Uniform { low, high };
+                    service.pod.startup = Some(if low < high { jittered } else { Distribution::Constant(mean) });
+                }
+            }
+            UnknownRange::MemoryUse { of, .. } => {
+                for (name, service) in scenario.services.iter_mut().filter(|(name, _)| of.contains(name)) {
+                    let memory = service.memory.as_mut().ok_or_else(|| format!("{name} has no `memory`"))?;
+                    memory.base = Bytes::new((memory.limit.count() as f64 * number()?) as u64);
+                }
+            }
             UnknownRange::Calls { to, .. } => {
                 let times = number()?;
                 edit_steps(scenario, None, &mut |steps| {
@@ -107,6 +151,7 @@ pub fn assume(
 ) -> Result<(Scenario, Inputs), String> {
     let (mut scenario, mut inputs) = (scenario.clone(), inputs.clone());
     inputs.extensions.unset(&UNKNOWNS, "");
+    inputs.extensions.trust_guesses();
     if values.is_empty() {
         return Ok((scenario, inputs));
     }
@@ -117,6 +162,39 @@ pub fn assume(
     }
     scenario.fill_in();
     Ok((scenario, inputs))
+}
+
+/// Makes each endpoint of `from` that calls `to` first make `count` calls to it that take no time of their own.
+fn add_handshakes(scenario: &mut Scenario, (from, to): (&str, &str), count: usize) {
+    // A service that is called without the name of an endpoint cannot get another, so its queries stand in.
+    let mut is_bare = false;
+    each_call(scenario, &mut |_, called, _| is_bare |= called == to);
+    let called = if is_bare { to.to_owned() } else { format!("{to}/{HANDSHAKE}") };
+    let handshake = Call { to: called, times: 1, key: Default::default(), policies: Vec::new() };
+    let reaches = |step: &Step| {
+        let mut is_found = false;
+        walk("", std::slice::from_ref(step), &mut |_, own| {
+            is_found |= own.calls().iter().any(|call| split_reference(&call.to).0 == to);
+        });
+        is_found
+    };
+    for steps in scenario.services.get_mut(from).into_iter().flat_map(|own| own.endpoints.values_mut()) {
+        if let Some(first) = steps.iter().position(reaches) {
+            steps.splice(first..first, vec![Step::Call(handshake.clone()); count]);
+        }
+    }
+    if let Some(callee) = scenario.services.get_mut(to).filter(|_| count > 0 && !is_bare) {
+        callee.endpoints.entry(HANDSHAKE.to_owned()).or_default();
+    }
+}
+
+fn names(services: &[String]) -> String {
+    match services.split_last() {
+        Some((last, [])) => last.clone(),
+        Some((last, others)) if others.len() < NAMED_MAX => format!("{} and {last}", others.join(", ")),
+        Some((_, others)) => format!("{} and {} other services", others[0], others.len()),
+        None => "no service".to_owned(),
+    }
 }
 
 /// The distinct texts of values from `best` to `worst`. They differ by equal factors, unless an end is zero.

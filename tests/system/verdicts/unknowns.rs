@@ -134,3 +134,50 @@ fn a_range_of_the_load_does_not_hide_the_other_ranges_from_capacity() {
     let (_, found) = json(&scratch, "capacity s.ron --reps 2 --ci-width 10%");
     assert!(found["recommended"]["rate"].as_f64().unwrap() < 105.0, "{found}");
 }
+
+#[test]
+fn a_guessed_start_up_time_or_memory_use_does_not_decide_a_run() {
+    let scenario = r#"Scenario(
+        name: "guesses",
+        duration: "5min",
+        services: { "web": (
+            pod: (startup: "5s"), // guess
+            memory: (base: "0B", per_request: "0B", limit: "1GiB"), // guess
+            endpoints: { "get": [Work("2ms")] },
+        ) },
+        workloads: { "users": (to: "web", rate: "20/s") },
+        faults: [(what: Crash, target: (service: "web"), when: At("30s"))],
+        expect: [(slo: "users", good: "93%")],
+    )"#;
+    let scratch = Scratch::new("unknowns-guessed", "s.ron", scenario);
+    let strict = "run s.ron --no-report --fail-on-inconclusive";
+    let stress = r#"--set faults[0].what=MemoryStress("512MiB") --set faults[0].lasts=2min --set expect[0].good=99.9%"#;
+    assert!(scratch.expect(99, strict).contains("the checks hold if the start-up time of web is at most"));
+    scratch.expect(0, &format!("{strict} --set expect[0].good=40%"));
+    scratch.expect(0, &format!("{strict} --set services.web.pod.startup=5s"));
+    let output = scratch.expect(99, &format!("{strict} {stress}"));
+    assert!(output.contains("memory limit in use by web is at most 0.4"), "{output}");
+    scratch.replace("s.ron", "// guess", "");
+    scratch.expect(0, strict);
+    scratch.expect(0, &format!("{strict} {stress}"));
+}
+
+#[test]
+fn a_connection_for_each_request_adds_its_round_trips_once() {
+    let scenario = r#"Scenario(
+        name: "connections",
+        duration: "1min",
+        services: {
+            "web": (endpoints: { "get": [Work("1ms"), Call(to: "db"), Call(to: "db")] }),
+            "db": (endpoints: { "query": [Work("1ms")] }),
+        },
+        workloads: { "users": (to: "web", rate: "20/s") },
+        faults: [(what: Latency(delay: "20ms"), from: (service: "web"), target: (service: "db"), when: At("0s"))],
+        expect: [(slo: "users", good: "99%", within: "110ms")],
+        unknowns: { "connections": (range: ConnectionSetup(from: "web", to: "db", low: 0, high: 5)) },
+    )"#;
+    let output = Scratch::new("unknowns-connections", "s.ron", scenario).expect(0, "run s.ron --no-report");
+    let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(output.contains("connects to db is at most 3, and it may be 5"), "{output}");
+    assert!(output.contains("across the unknowns: errors 0% to 0%, p50 43.0 ms to 148 ms"), "{output}");
+}

@@ -39,16 +39,17 @@ use std::marker::PhantomData;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
+use indexmap::IndexMap;
 use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use self::find_in_text::{Occurrence, occurrences};
-use crate::schema::UnknownRange;
 use crate::schema::allow::ALLOW;
 use crate::schema::gaps::NOT_MODELLED;
 use crate::schema::service_role::ROLE;
 use crate::schema::unknowns::UNKNOWNS;
+use crate::schema::{Unknown, UnknownRange};
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
@@ -178,6 +179,8 @@ impl<T: Value + DeserializeOwned + JsonSchema> Declaration for Setting<T> {
 pub struct Extensions {
     /// Each value, keyed by the path of its owner and by its setting's declared path.
     values: BTreeMap<(String, &'static str), Entry>,
+    /// The unknowns that follow from the values marked `// guess`.
+    pub(crate) guessed: IndexMap<String, Unknown>,
 }
 
 #[derive(Clone)]
@@ -190,7 +193,8 @@ struct Entry {
 /// The `Debug` output is used to identify stored runs, so it shows only the parsed values and not their source text.
 impl fmt::Debug for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.values.iter().map(|(place, entry)| (place, &entry.parsed))).finish()
+        let values = self.values.iter().map(|(place, entry)| (place, &entry.parsed));
+        f.debug_map().entries(values).entries(&self.guessed).finish()
     }
 }
 
@@ -217,6 +221,12 @@ impl Extensions {
         self.values.remove(&(owner.to_owned(), setting.field.path));
     }
 
+    /// Drops the ranges of the values marked `// guess`, for a caller that varies them itself.
+    #[doc(hidden)]
+    pub fn trust_guesses(&mut self) {
+        self.guessed.clear();
+    }
+
     /// Copies the values in and below the struct at the path `from` to the one at `to`.
     pub fn copy(&mut self, from: &str, to: &str) {
         for ((owner, setting), entry) in self.values.clone() {
@@ -240,7 +250,7 @@ impl Extensions {
             let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
             values.insert((owner, setting.field().path), Entry { parsed, text: source.text()[value].to_owned() });
         }
-        let mut extensions = Extensions { values };
+        let mut extensions = Extensions { values, guessed: IndexMap::new() };
         extensions.settle_overridden_unknowns(source);
         Ok(extensions)
     }

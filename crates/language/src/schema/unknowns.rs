@@ -3,6 +3,7 @@
 use indexmap::IndexMap;
 use schema_derive::JsonSchema;
 use serde::Deserialize;
+use sim_core::SimDuration;
 
 use super::Scenario;
 use crate::extensions::Setting;
@@ -79,17 +80,46 @@ pub enum UnknownRange {
         /// The most calls.
         high: u32,
     },
+    /// The round trips with which each request of a service opens a connection, before it first calls another.
+    ConnectionSetup {
+        /// The service that calls.
+        from: String,
+        /// The service that is called.
+        to: String,
+        /// The fewest round trips. With 0, connections are reused.
+        low: u32,
+        /// The most round trips.
+        high: u32,
+    },
+    /// The start-up time of some services, with a jitter of 10%. It stays within what their probes allow.
+    StartupTime {
+        /// The services.
+        of: Vec<String>,
+        /// The shortest time.
+        low: SimDuration,
+        /// The longest time.
+        high: SimDuration,
+    },
+    /// The memory that idle replicas of some services use, as a fraction of their limit.
+    MemoryUse {
+        /// The services.
+        of: Vec<String>,
+        /// The lowest fraction.
+        low: f64,
+        /// The highest fraction.
+        high: f64,
+    },
 }
 
 impl Inputs {
-    /// The entries of `unknowns`.
+    /// The entries of `unknowns`, and then the ranges of guessed values.
     pub(crate) fn unknowns(&self) -> impl Iterator<Item = (&String, &Unknown)> {
-        self.extensions.get(&UNKNOWNS, "").into_iter().flatten()
+        self.extensions.get(&UNKNOWNS, "").into_iter().flatten().chain(&self.extensions.guessed)
     }
 }
 
 impl Scenario {
-    /// The entries of `unknowns` that the scenario has not settled, with their names.
+    /// The unknowns that the scenario has not settled, with their names.
     pub fn open_unknowns<'a>(&self, inputs: &'a Inputs) -> Vec<(&'a String, &'a Unknown)> {
         let is_settled = |own: &Unknown| matches!(own.range, UnknownRange::HostCores { .. }) && !self.nodes.is_empty();
         inputs.unknowns().filter(|(_, own)| !is_settled(own)).collect()

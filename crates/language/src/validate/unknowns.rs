@@ -16,15 +16,24 @@ impl Check<'_> {
         self.at_most("unknowns", "unknowns", unknowns.len(), UNKNOWNS_MAX);
         for (name, unknown) in unknowns {
             let path = format!("unknowns.{}.range", key(name));
-            if let UnknownRange::CpuTime { of: service, .. } | UnknownRange::Calls { to: service, .. } = &unknown.range
-            {
+            let services = match &unknown.range {
+                UnknownRange::CpuTime { of: one, .. } | UnknownRange::Calls { to: one, .. } => vec![one],
+                UnknownRange::ConnectionSetup { from, to, .. } => vec![from, to],
+                UnknownRange::StartupTime { of, .. } | UnknownRange::MemoryUse { of, .. } => of.iter().collect(),
+                _ => Vec::new(),
+            };
+            for service in services {
                 self.named(&path, "service", service, &scenario.services);
             }
             let ends = match unknown.range {
                 UnknownRange::HostCores { low, high } | UnknownRange::Calls { low, high, .. } => {
                     Some((f64::from(low), f64::from(high)))
                 }
-                UnknownRange::ServiceTime { low, high } | UnknownRange::CpuTime { low, high, .. } => Some((low, high)),
+                UnknownRange::ServiceTime { low, high }
+                | UnknownRange::CpuTime { low, high, .. }
+                | UnknownRange::MemoryUse { low, high, .. } => Some((low, high)),
+                UnknownRange::StartupTime { low, high, .. } => Some((low.as_secs_f64(), high.as_secs_f64())),
+                UnknownRange::ConnectionSetup { low, high, .. } => Some((f64::from(low.max(1)), f64::from(high))),
                 UnknownRange::Setting { .. } => None,
             };
             if ends.is_some_and(|(low, high)| !(low > 0.0 && low <= high && high <= HIGH_MAX)) {
