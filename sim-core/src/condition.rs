@@ -10,6 +10,7 @@ use crate::results::{Check, Results, Table, Verdict};
 
 /// The name of the table of [`Results`] that holds the conditions.
 const TABLE: &str = "conditions";
+const RANGES: &str = "ranges";
 
 /// What a [`Condition`] is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -165,6 +166,21 @@ impl Results {
         };
         let rows = self.entries(TABLE, ["kind", "harm", "subject", "service", "verdict", "message", "help"]);
         rows.into_iter().filter_map(condition).collect()
+    }
+
+    /// The name, the lowest and the highest value of the main metrics across the ranges of the scenario's unknowns.
+    #[doc(hidden)]
+    pub fn ranges(&self) -> Vec<(&str, f64, f64)> {
+        let rows = self.entries(RANGES, ["metric", "low", "high"]).into_iter();
+        rows.filter_map(|[name, low, high]| Some((name, low.parse().ok()?, high.parse().ok()?))).collect()
+    }
+
+    /// Adds the [`ranges`](Results::ranges), if there are any.
+    #[doc(hidden)]
+    pub fn set_ranges(&mut self, ranges: &[(&str, f64, f64)]) {
+        let row = |(name, low, high): &(&str, f64, f64)| vec![(*name).to_owned(), low.to_string(), high.to_string()];
+        let table = Table::new(RANGES, "metric,low,high", ranges.iter().map(row).collect());
+        self.tables.extend((!ranges.is_empty()).then_some(table));
     }
 
     /// Replaces the conditions. They are kept as a table, because this struct cannot gain a field.

@@ -127,6 +127,8 @@ pub(crate) fn run_all(
     let mut results = results(scenario, kept);
     report::add_assessment(&mut results, &assessment, interrupted);
     records.retain(|_| !interrupted);
+    let evidence = Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()));
+    results.set_ranges(&assessment::metric_ranges(&evidence));
     let cells = records.iter().map(|record| record.cell.clone()).collect();
     Report { run: Run { results, cells, interrupted, overload }, assessment, records }
 }

@@ -37,6 +37,9 @@ pub fn object(run: &Run) -> Value {
         "services": of_kind("service"),
         "workloads": of_kind("workload"),
     });
+    for (metric, low, high) in results.ranges() {
+        object["ranges"][metric] = json!([low, high]);
+    }
     let optional_kinds =
         [("component", "components"), ("shard", "shards"), ("policy", "policies"), ("telemetry", "telemetry")];
     for (kind, kinds) in optional_kinds {

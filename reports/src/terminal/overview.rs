@@ -138,6 +138,14 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
     if let Some(latency) = requests::latency(results) {
         lines.extend(pen.labelled((BOLD, "LATENCY"), &latency, INDENT, width));
     }
+    let range = |(metric, low, high): (&str, f64, f64)| {
+        let (name, unit) = metric.strip_prefix("latency.").map_or(("errors", "%"), |name| (name, "ms"));
+        format!("{name} {} to {}", super::quantity(low, unit), super::quantity(high, unit))
+    };
+    let ranges = Vec::from_iter(results.ranges().into_iter().map(range)).join(", ");
+    if !ranges.is_empty() {
+        lines.extend(pen.labelled((BOLD, "RANGE"), &format!("across the unknowns: {ranges}"), INDENT, width));
+    }
     lines
 }
 

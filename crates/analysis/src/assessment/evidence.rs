@@ -20,7 +20,7 @@ use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{Ending, Endings};
 use super::pile_up::PileUp;
-use super::unknown_ranges::RangeEvidence;
+use super::unknown_ranges::{HEADLINE, RangeEvidence};
 use crate::metrics::check_samples::{self, CheckSample};
 use crate::metrics::harm::SUBJECT_KIND;
 use crate::metrics::{self, Replication};
@@ -52,6 +52,8 @@ pub struct Evidence {
     pub(super) gaps: Vec<ExposedGap>,
     pub(super) hidden_outages: Vec<HiddenOutage>,
     pub(super) pile_ups: Vec<PileUp>,
+    /// The values of the [`HEADLINE`] metrics.
+    pub(super) headline: [Option<f64>; 3],
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) ranges: Option<Box<RangeEvidence>>,
 }
@@ -148,6 +150,10 @@ impl Evidence {
             cpu_peaks: cpu_peaks(layout, replication),
             checks,
             is_steady: collector.is_steady(),
+            headline: HEADLINE.map(|name| {
+                let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
+                found.map(|own| own.value).filter(|value| value.is_finite())
+            }),
             violations: violations(layout, replication),
             steady_states: collector.steady_states(replication),
             abort: collector.abort(replication),

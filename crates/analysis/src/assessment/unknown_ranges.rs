@@ -1,7 +1,7 @@
 //! Tests whether a verdict holds across the ranges of a scenario's unknowns.
 //!
 //! A replication that passes is repeated with every unknown at its worst, and one that fails with every unknown at its
-//! best. If the result is the same, no unknown matters, and that one run is the whole cost. Otherwise the first
+//! best. The first few run at both ends. If the result is the same, no unknown matters. Otherwise the first
 //! replication tries the unknowns one at a time, and bisects the range of the first that changes the result.
 
 use language::inputs::Inputs;
@@ -9,9 +9,15 @@ use language::schema::{Scenario, Unknown, UnknownRange};
 use language::unknown_values::assume;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};
+use sim_core::metric::{ERROR_RATE, LATENCY_P50, LATENCY_P99, OK_SHARE};
 use sim_core::results::Verdict;
 
 use super::{AssessedCheck, Assessment, Evidence, assess_estimates};
+
+/// The metrics of the whole run whose range across the unknowns is reported.
+pub(super) const HEADLINE: [&str; 3] = [OK_SHARE, LATENCY_P50, LATENCY_P99];
+/// This many replications run at both ends, for those ranges.
+const AT_BOTH_ENDS: u32 = 3;
 
 /// Simulates the current replication of a scenario. Returns `None` if it was stopped.
 pub(crate) type Simulate<'a> = &'a dyn Fn(&Scenario, &Inputs) -> Option<Evidence>;
@@ -65,9 +71,10 @@ impl Evidence {
         let explorer = Explorer { scenario, inputs, unknowns, simulate };
         // A user may have mistaken which end of a setting is worse.
         let has_setting = explorer.unknowns.iter().any(|(_, own)| matches!(own.range, UnknownRange::Setting { .. }));
+        let needs_both = has_setting || replication < AT_BOTH_ENDS;
         let ends = match system_verdict(&estimate) {
-            Verdict::Pass if !has_setting => &[End::Worst][..],
-            Verdict::Fail if !has_setting && estimate.is_certain() => &[End::Best],
+            Verdict::Pass if !needs_both => &[End::Worst][..],
+            Verdict::Fail if !needs_both && estimate.is_certain() => &[End::Best],
             _ => &[End::Worst, End::Best],
         };
         let mut ranges = RangeEvidence { ends: Vec::new(), condition: explorer.joint(), is_specific: false };
@@ -205,4 +212,18 @@ pub(super) fn widen(assessment: &mut Assessment, replications: &[&Evidence]) {
     }
     assessment.conditions.insert(0, ranges.condition.clone());
     assessment.verdict = Verdict::Inconclusive;
+}
+
+/// The lowest and the highest value of each headline metric in any run, if the scenario has unknowns.
+pub(crate) fn metric_ranges(replications: &[&Evidence]) -> Vec<(&'static str, f64, f64)> {
+    let ends = replications.iter().filter_map(|own| own.ranges.as_deref()).flat_map(|ranges| &ranges.ends);
+    let ends = Vec::from_iter(ends.map(|(_, evidence)| evidence));
+    let range = |(index, name): (usize, &'static str)| {
+        let values = ends.iter().chain(replications).filter_map(|own| own.headline[index]);
+        let (low, high) = (values.clone().reduce(f64::min)?, values.reduce(f64::max)?);
+        Some(if name == OK_SHARE { (ERROR_RATE, 100.0 - high, 100.0 - low) } else { (name, low, high) })
+    };
+    // An end that had to stop has no values, so the range would be too narrow.
+    let is_known = !ends.is_empty() && ends.iter().all(|own| own.incomplete.is_none());
+    HEADLINE.into_iter().enumerate().filter(|_| is_known).filter_map(range).collect()
 }
