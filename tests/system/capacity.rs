@@ -251,6 +251,7 @@ fn capacity_reports_only_the_guessed_inputs_that_change_the_limit() {
     let (_, found) = capacity(&Scratch::new("capacity-guesses", "s.ron", &guessed), "--reps 4");
     let [decisive] = &found["guesses"]["decisive"].as_array().unwrap()[..] else { panic!("{found}") };
     assert!(found["guesses"]["varied"] == 2 && decisive["text"].as_str().unwrap().contains("\"db\""), "{found}");
+    assert_eq!(decisive["factor_percent"], 125, "{found}");
 }
 
 #[test]

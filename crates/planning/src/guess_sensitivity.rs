@@ -1,4 +1,4 @@
-//! Halves and doubles each value marked `// guess`, to see whether the capacity result depends on it.
+//! Finds how wrong each value marked `// guess` can be before the capacity result changes.
 
 use gameday_analysis::Template;
 use gameday_syntax::guess::MarkedLines;
@@ -15,8 +15,11 @@ const VARIED_MAX: usize = 100;
 /// The maximum number of replications for testing one varied guess.
 const REPLICATIONS_MAX: u32 = 8;
 
-/// Adds to `found` each guessed value that, when halved or doubled, makes the checks fail at the `passing` load or pass
-/// at the `failing` load.
+/// The factors by which a guess is made larger or smaller. A guess is taken to have the right order of magnitude.
+const FACTORS: [f64; 5] = [1.25, 1.5, 2.0, 4.0, 10.0];
+
+/// Adds to `found` each guessed value that, within its range, makes the checks fail at the `passing` load or pass at
+/// the `failing` load.
 pub(crate) fn vary(
     system: &System<'_>,
     passing: &Point,
@@ -30,31 +33,47 @@ pub(crate) fn vary(
         if found.varied >= VARIED_MAX {
             break;
         }
-        let mut effects = Vec::new();
-        let mut is_varied = false;
-        for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
-            let is_own = |value: &GuessedValue<'_>| value.item.mark().is_some_and(|mark| lines.contains(&mark.line));
-            let text = changed(&scenario, &|value| value.scaled(factor).filter(|_| is_own(value))).file();
+        let is_own = |value: &GuessedValue<'_>| value.item.mark().is_some_and(|mark| lines.contains(&mark.line));
+        // Longer times and higher counts would cancel out, so a line that has both varies only its times.
+        let has_times =
+            changed(&scenario, &|own| own.duration().and(own.scaled(2.0)).filter(|_| is_own(own))).file() != unchanged;
+        let is_wanted = |value: &GuessedValue<'_>| is_own(value) && value.duration().is_some() == has_times;
+        // Whether the result at `point` turns into `to` with this factor. `None` if the factor does not apply.
+        let turns = |factor: f64, point: &Point, to: bool| -> Result<Option<bool>, Halt> {
+            let text = changed(&scenario, &|value| value.scaled(factor).filter(|_| is_wanted(value))).file();
             let template = Template::new(Source::new(source.name(), &text), &system.question.folder).ok();
             let Some(template) = template.filter(|template| text != unchanged && template.load(&[]).is_ok()) else {
-                continue;
+                return Ok(None);
             };
-            let varied = System { template: &template, ..system.clone() };
-            let passes = |system: &System<'_>, point: &Point| {
-                system.decide(point, REPLICATIONS_MAX).map(|outcome| outcome.trial.passes())
-            };
-            let turns = |point: &Point, to: bool| Ok(passes(&varied, point)? == to && passes(system, point)? != to);
-            is_varied = true;
-            let is_worse = turns(passing, false)?;
-            if is_worse || failing.map(|point| turns(point, true)).transpose()? == Some(true) {
-                effects.push(GuessEffect { line: guess.line, text: guess.text.clone(), is_doubled, is_worse });
+            let passes = |system: &System<'_>| system.decide(point, REPLICATIONS_MAX).map(|own| own.trial.passes());
+            Ok(Some(passes(&System { template: &template, ..system.clone() })? == to && passes(system)? != to))
+        };
+        let mut is_varied = false;
+        let outcomes = [(passing, true)].into_iter().chain(failing.map(|point| (point, false)));
+        for ((point, is_worse), is_larger) in outcomes.flat_map(|outcome| [(outcome, true), (outcome, false)]) {
+            // The search starts at the end of the range, so a guess without influence costs one trial.
+            let mut smallest = None;
+            for factor in FACTORS.iter().rev().map(|factor| if is_larger { *factor } else { 1.0 / factor }) {
+                let Some(does_turn) = turns(factor, point, !is_worse)? else { continue };
+                is_varied = true;
+                if !does_turn {
+                    break;
+                }
+                smallest = Some(if is_larger { factor } else { 1.0 / factor });
             }
-            if is_worse {
+            if let Some(factor) = smallest {
+                let (line, text, percent) = (guess.line, guess.text.clone(), (100.0 * factor).round() as u32);
+                found.decisive.push(GuessEffect {
+                    line,
+                    text,
+                    is_doubled: is_larger,
+                    is_worse,
+                    factor_percent: percent,
+                });
                 break;
             }
         }
         found.varied += usize::from(is_varied);
-        found.decisive.extend(effects.into_iter().max_by_key(|effect| effect.is_worse));
     }
     Ok(())
 }

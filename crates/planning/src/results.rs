@@ -259,20 +259,20 @@ pub struct Cost {
     pub sized: f64,
 }
 
-/// The result of halving and doubling each guessed value.
+/// The result of varying each guessed value, from a tenth to ten times.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Guesses {
     /// The number of lines that are marked as guesses.
     pub count: usize,
-    /// The number of scenario lines marked `// guess` that were halved and doubled. The other marked lines contain no
+    /// The number of scenario lines marked `// guess` that were varied. The other marked lines contain no
     /// duration or count, or were skipped because too many lines are marked.
     pub varied: usize,
     /// The guesses that change the result.
     pub decisive: Vec<GuessEffect>,
 }
 
-/// A guessed value that changes the capacity result when it is halved or doubled.
+/// A guessed value that changes the capacity result within its range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct GuessEffect {
@@ -280,8 +280,10 @@ pub struct GuessEffect {
     pub line: usize,
     /// The text of the line that contains the guess.
     pub text: String,
-    /// True if doubling the guess changes the result, and false if halving it does.
+    /// True if a larger value changes the result, and false if a smaller one does.
     pub is_doubled: bool,
+    /// The smallest tested factor that changes the result, as a percentage: 150 for a value 1.5 times as large or small.
+    pub factor_percent: u32,
     /// True if varying the guess lowers the system's capacity, and false if it raises it.
     pub is_worse: bool,
 }

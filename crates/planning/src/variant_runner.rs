@@ -84,6 +84,8 @@ pub(crate) enum Assumed {
     /// Nothing, so the assessment covers the ranges.
     #[default]
     Nothing,
+    /// The values that are marked as guesses are right. The assessment covers the other ranges.
+    Guesses,
     /// The named unknowns are at this end of their ranges, and the others have their estimates.
     At(End, Vec<String>),
 }
@@ -93,11 +95,16 @@ impl Assumed {
 
     /// The scenario with the assumed values, or `None` if it stays as it is.
     fn apply(&self, loaded: &Loaded) -> Result<Option<Loaded>, String> {
-        let Assumed::At(end, names) = self else { return Ok(None) };
         let unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
-        if unknowns.is_empty() {
-            return Ok(None);
-        }
+        let (end, names) = match self {
+            Assumed::At(end, names) if !unknowns.is_empty() => (end, names),
+            Assumed::Guesses if !unknowns.is_empty() => {
+                let mut loaded = loaded.clone();
+                loaded.inputs.extensions.trust_guesses();
+                return Ok(Some(loaded));
+            }
+            _ => return Ok(None),
+        };
         let named = unknowns.iter().filter(|(name, _)| names.contains(name));
         let values = Vec::from_iter(named.map(|(_, own)| (&own.range, end.value(&own.range))));
         let values = Vec::from_iter(values.iter().map(|(range, value)| (*range, value.as_str())));

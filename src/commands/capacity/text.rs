@@ -284,9 +284,10 @@ fn guesses(Guesses { count, varied, decisive, .. }: &Guesses, is_sizing: bool) -
         _ => format!(" These can {effect}:"),
     };
     let describe = |guess: &GuessEffect| {
-        let change = if guess.is_doubled { "doubled" } else { "halved" };
+        let change = if guess.is_doubled { "large" } else { "small" };
+        let change = format!("{} times as {change}", f64::from(guess.factor_percent) / 100.0);
         format!("line {}, {} if {change}: {}", guess.line, if guess.is_worse { "worse" } else { "better" }, guess.text)
     };
-    let summary = format!("{varied} of {count} were halved and doubled.{outcome}");
+    let summary = format!("{varied} of {count} were varied from a tenth to ten times.{outcome}");
     [summary].into_iter().chain(listed(decisive.iter().map(describe).collect())).map(|text| ("Guesses", text)).collect()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use import::changes::{Action, Change};
-use planning::review::{Confirmation, DecisiveGuess, DrillName, Effect, Finding, Resources, Review, Verdict};
+use planning::review::{Confirmation, DrillName, Effect, Finding, Resources, Review, Verdict};
 use reports::review::{Entry, Outcome, Report, Section};
 use reports::terminal::quantity;
 
@@ -66,6 +66,9 @@ fn headline(review: &Review) -> (&'static str, String) {
         (Verdict::Regression, 0) => ("regression", format!("the new version is worse in {worse} of {drills}.{limit}")),
         (Verdict::Regression, errors) => {
             ("regression", format!("the new version has {}.{limit}", count(errors, "new error")))
+        }
+        (Verdict::Inconclusive, _) if review.findings.iter().any(|own| own.effect == Effect::Undecided) => {
+            ("inconclusive", format!("the new version may be worse. {}", review.doubts[0]))
         }
         (Verdict::Inconclusive, _) => ("inconclusive", format!("no regression was found. {}", review.doubts[0])),
         _ if all == 0 => ("no change", "both versions have the same settings.".to_owned()),
@@ -168,20 +171,9 @@ fn guesses(review: &Review) -> Vec<String> {
     let outcome = if report.decisive.is_empty() && !review.stopped_early { ", with the same answer" } else { "" };
     let varied = match &report.varied[..] {
         [] => String::new(),
-        kinds => format!(" The guessed {} were each halved and doubled{outcome}.", kinds.join(", ")),
+        kinds => format!(" The {} were each varied across their range{outcome}.", kinds.join(", ")),
     };
-    let describe = |guess: &DecisiveGuess| {
-        let effect = match (&guess.worse, guess.change) {
-            (Some(worse), _) => format!("the drill {} is worse", drill(worse)),
-            (None, Some(index)) => format!("{} is no regression", review.changes[index].change.position),
-            (None, None) => "a regression is gone".to_owned(),
-        };
-        let amount = if guess.is_doubled { "at least twice" } else { "half" };
-        format!("With {amount} the {}, {effect}.", guess.guess)
-    };
-    let summary =
-        format!("The result rests on {}; replace them with --assume.{varied}", count(report.count, "guessed value"));
-    [summary].into_iter().chain(report.decisive.iter().map(describe)).collect()
+    vec![format!("The result rests on {}; replace them with --assume.{varied}", count(report.count, "guessed value"))]
 }
 
 /// Builds the JUnit test cases: one for the configuration, one per failure experiment (drill), and one per reason why

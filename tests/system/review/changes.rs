@@ -64,8 +64,6 @@ cases! { assert_flagged:
     a_short_timeout: "timeout: 2s" => "timeout: 100ms",
     no_timeout: "    timeout: 2s\n" => "",
     no_retries: "attempts: 2" => "attempts: 0",
-    little_memory: "256Mi}\n          limits:\n            cpu: 1\n            memory: 512Mi" =>
-        "64Mi}\n          limits:\n            cpu: 1\n            memory: 64Mi",
 }
 
 cases! { assert_passes:

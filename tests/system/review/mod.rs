@@ -3,6 +3,7 @@
 mod changes;
 mod chaos_mesh;
 mod data_files;
+mod guesses;
 #[cfg(unix)]
 mod symbolic_links;
 

@@ -4,6 +4,7 @@
 use std::rc::Rc;
 
 use gameday_analysis::assessment::{Assessment, assess};
+use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::rng::mix;
 use sim_core::stats::mean;
@@ -79,6 +80,8 @@ pub(super) struct DrillComparison<'a> {
     pub(super) workloads: Vec<String>,
     /// The fraction of the old version's requests that fail or are too slow even without a fault.
     pub(super) background: f64,
+    /// The time for which a release that crashes runs first.
+    pub(super) crash_after: SimDuration,
 }
 
 impl DrillComparison<'_> {
@@ -90,7 +93,10 @@ impl DrillComparison<'_> {
     }
 
     fn parts(&self, version: &Candidate, drill: &Drill) -> Vec<Vec<String>> {
-        version.loaded.as_ref().map_or_else(|_| vec![Vec::new()], |loaded| drill.overrides(loaded, self.is_imported))
+        version
+            .loaded
+            .as_ref()
+            .map_or_else(|_| vec![Vec::new()], |loaded| drill.overrides(loaded, self.is_imported, self.crash_after))
     }
 
     pub(super) fn run(&self, version: &Candidate, drill: &Drill, seeds: u32) -> Result<Runs, Halt> {

@@ -21,6 +21,8 @@ const SETTLED: SimDuration = SimDuration::from_secs(420);
 pub(super) const FAULT: SimDuration = SimDuration::from_secs(60);
 /// How long all pods of a service are paused, as in a long garbage collection.
 const STALL: SimDuration = SimDuration::from_secs(3);
+/// The time for which a release that crashes runs first.
+pub(super) const CRASH_AFTER: SimDuration = SimDuration::from_secs(20);
 /// The delay of a slow dependency, as a fraction of the shortest latency threshold.
 const DELAY: f64 = 0.3;
 /// The number of zones given to a scenario that declares none.
@@ -174,7 +176,7 @@ impl Drill {
             Kind::Zone => format!("the nodes of {name} in one zone fail, for each zone in turn"),
             Kind::Rollout => format!("a healthy version of {name} is released"),
             Kind::NeverStarts => format!("a version of {name} is released that never starts"),
-            Kind::Crashes => format!("a version of {name} is released that crashes after 20s"),
+            Kind::Crashes => format!("a version of {name} is released that crashes after {CRASH_AFTER}"),
             Kind::Fails => format!("a version of {name} is released that fails half of its requests"),
             Kind::Surge(surge) => surge.describe(),
             Kind::SlowDependency(_) => format!("calls to {name} take {} longer for {FAULT}", self.delay),
@@ -190,7 +192,7 @@ impl Drill {
 
     /// Returns the scenario overrides for each variant of this drill, such as each lost zone. If the scenario lacks the
     /// targeted service or component, the drill runs without the fault.
-    pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
+    pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool, crash_after: SimDuration) -> Vec<Vec<String>> {
         let scenario = &loaded.scenario;
         if self.kind == Kind::AsWritten {
             return vec![Vec::new()];
@@ -210,7 +212,7 @@ impl Drill {
         }
         let parts = if self.kind == Kind::Zone { self.zones.len() } else { 1 };
         let subject = self.subject.as_ref().filter(|subject| exists(scenario, subject));
-        let events = |part| subject.map(|subject| self.events(scenario, subject, part));
+        let events = |part| subject.map(|subject| self.events(scenario, subject, part, crash_after));
         (0..parts).map(|part| common.iter().cloned().chain(events(part)).collect()).collect()
     }
 
@@ -228,7 +230,7 @@ impl Drill {
     }
 
     /// Builds the scenario override that adds this drill's faults or release.
-    fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
+    fn events(&self, scenario: &Scenario, subject: &Part, part: usize, crash_after: SimDuration) -> String {
         let target = subject.selector();
         let when = format!("when: At(\"{}\")", self.start);
         let fault = |what: &str, narrowed: &str, more: &str| {
@@ -239,7 +241,7 @@ impl Drill {
         let faults = match &self.kind {
             Kind::Rollout => return release(""),
             Kind::NeverStarts => return release(", startup: \"1h\""),
-            Kind::Crashes => return release(", crash_after: \"20s\""),
+            Kind::Crashes => return release(&format!(", crash_after: \"{crash_after}\"")),
             Kind::Fails => return release(", error_rate: \"50%\""),
             Kind::PodKill => fault("Crash", ", count: 1", ""),
             Kind::AllKilled => fault("Crash", "", ""),

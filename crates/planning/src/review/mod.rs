@@ -3,13 +3,14 @@
 //!
 //! ```text
 //! scenario_versions ──▶ shared_conditions ──▶ scope ──▶ drill, traffic_surge_size ──▶ comparison (harm_metrics)
-//!     ──▶ regression_attribution ──▶ sensitivity ──▶ results
+//!     ──▶ regression_attribution ──▶ sensitivity (guess_ranges) ──▶ results
 //! ```
 
 mod blind_spots;
 mod comparison;
 mod data_changes;
 mod drill;
+mod guess_ranges;
 mod harm_metrics;
 mod regression_attribution;
 mod renames;
@@ -38,7 +39,7 @@ use self::scenario_versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use self::shared_conditions::{Candidate, Conditions};
 use self::stages::ReviewStages;
 use crate::assumptions::Assumptions;
-use crate::variant_runner::{Error, Halt, Runner, TrialRunner};
+use crate::variant_runner::{Assumed, Error, Halt, Runner, TrialRunner};
 
 /// The default for the maximum number of seeds with which each fault drill is run.
 const DEFAULT_CAP: u32 = 90;
@@ -99,7 +100,7 @@ impl Proposal {
         let work = self.sort_changes(&trial_runner, &intermediates, &mut review).and_then(|modelled| {
             review.mistakes = self.mistakes(&base, &intermediates, &modelled);
             ReviewStages::new(self, &trial_runner, &base, &intermediates, &modelled)
-                .map_or(Ok(()), |stages| stages.fill(&mut review))
+                .map_or(Ok(()), |stages| trial_runner.assuming(Assumed::Guesses, || stages.fill(&mut review)))
         });
         match work {
             Err(Halt::Store(error)) => return Err(Error::Store(error)),
@@ -215,10 +216,7 @@ impl Proposal {
         for error in head.loaded.as_ref().err().iter().flat_map(|errors| errors.0.first()) {
             let path = error.path.as_deref().unwrap_or_default();
             let message = match path.strip_prefix("services.").and_then(|rest| rest.strip_suffix(".memory.limit")) {
-                Some(name) => format!(
-                    "the memory limit of {name} is below its usage, \
-                         which is guessed as 60% of the old request unless you give `memory.base`"
-                ),
+                Some(name) => format!("the memory limit of {name} is below its usage"),
                 None => format!(
                     "the new version cannot run with the load and the guesses of the old one: {path}: {}",
                     error.message
@@ -237,13 +235,18 @@ fn conclude(mut review: Review) -> Review {
     review.findings.retain(|finding| !is_broken || finding.effect != Effect::Better);
     let count = |effect: Effect| review.findings.iter().filter(|finding| finding.effect == effect).count();
     let worse = count(Effect::Worse);
-    let undecided = count(Effect::Undecided);
+    let decisive = review.guesses.as_ref().map_or(&[][..], |report| &report.decisive);
+    let is_excused = |finding: &Finding| {
+        let mut excuses = decisive.iter().filter(|own| own.worse.is_none());
+        excuses.any(|own| own.change.map_or(finding.changes.is_empty(), |change| finding.changes.contains(&change)))
+    };
+    let is_noisy = review.findings.iter().any(|own| own.effect == Effect::Undecided && !is_excused(own));
+    let break_evens = Vec::from_iter(decisive.iter().map(|guess| break_even(guess, &review.changes)));
+    review.doubts.splice(0..0, break_evens);
     let unmodelled = review.changes.iter().any(|change| change.reason.is_some());
-    let rests_on_guess = review.guesses.iter().flat_map(|report| &report.decisive).any(|guess| guess.worse.is_some());
     let doubts = [
-        (rests_on_guess, "A drill is worse with another value of a guess. Replace the guess with --assume."),
         (review.stopped_early, "The work was stopped early, so the review is incomplete."),
-        (undecided > 0, "A drill seems worse, but varies too much to tell. Raise --cap to decide it."),
+        (is_noisy, "A drill seems worse, but varies too much to tell. Raise --cap to decide it."),
         (unmodelled, "A change that can affect traffic is not modelled."),
     ];
     review.doubts.extend(doubts.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()));
@@ -253,4 +256,22 @@ fn conclude(mut review: Review) -> Review {
         _ => Verdict::Regression,
     };
     review
+}
+
+/// Says up to which value of a guess the verdict holds.
+fn break_even(guess: &DecisiveGuess, changes: &[ReviewedChange]) -> String {
+    let DecisiveGuess { guess: name, holds_at, changes_at, .. } = guess;
+    let limit = format!("the {name} at {holds_at} or {}", if guess.is_doubled { "less" } else { "more" });
+    let advice =
+        if *name == guess_ranges::Guess::CrashTime.name() { "" } else { " Give the real value with --assume." };
+    match (&guess.worse, guess.change) {
+        (Some(DrillName { drill, subject }), _) => {
+            let subject = subject.as_ref().map(|subject| format!(" ({subject})")).unwrap_or_default();
+            format!("The change is safe with {limit}. At {changes_at}, the drill {drill}{subject} is worse.{advice}")
+        }
+        (None, change) => {
+            let place = change.map_or("The change".to_owned(), |at| changes[at].change.position.to_string());
+            format!("{place} is a regression with {limit}, but not at {changes_at}.{advice}")
+        }
+    }
 }

@@ -120,7 +120,7 @@ pub struct Finding {
 pub enum Effect {
     /// The new version is significantly worse.
     Worse,
-    /// The new version seems worse, but the results vary too much to be sure.
+    /// The new version seems worse, but the results vary too much to be sure, or depend on a guess.
     Undecided,
     /// The new version is worse here, but the same change brings far larger improvements in other fault drills.
     TradeOff,
@@ -154,7 +154,7 @@ pub struct Resources {
     pub dollars_per_hour: Option<f64>,
 }
 
-/// The sensitivity of the verdict to guessed input values, found by halving and doubling each kind of value.
+/// The sensitivity of the verdict to guessed input values, found by testing the range of each kind of value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct GuessReport {
@@ -166,14 +166,18 @@ pub struct GuessReport {
     pub decisive: Vec<DecisiveGuess>,
 }
 
-/// A kind of guessed value that makes a regression appear or disappear when it is halved or doubled.
+/// A kind of guessed value that makes a regression appear or disappear within its range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DecisiveGuess {
     /// The kind of guess, such as "start-up times".
     pub guess: &'static str,
-    /// True if the guess was doubled, and false if it was halved. A doubled start-up time is at least 30 s.
+    /// True if a larger value changes the verdict, and false if a smaller one does.
     pub is_doubled: bool,
+    /// The last tested value at which the verdict holds, such as "12 s".
+    pub holds_at: String,
+    /// The first tested value at which it changes.
+    pub changes_at: String,
     /// The fault drill that shows a regression when the guessed value is varied. Absent if varying the value instead
     /// removes the regression caused by `change`.
     pub worse: Option<DrillName>,

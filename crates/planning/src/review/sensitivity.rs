@@ -1,180 +1,181 @@
-//! Halves and doubles each kind of guessed value in both versions, to see whether the review's verdict depends on it.
+//! Tests whether the verdict of a review holds across the ranges of the guessed values, and finds where it changes.
+//!
+//! Each range is first tested at its end, so a guess without influence costs one round of drills. An end at which the
+//! system would not work today is moved towards the estimate.
 
 use std::path::Path;
 
-use gameday_syntax::tree::Item;
-use sim_core::SimDuration;
+use sim_core::stats::mean;
 
-use super::comparison::DrillComparison;
+use super::comparison::{Difference, DrillComparison};
 use super::drill::{Drill, Kind};
+use super::guess_ranges::{Guess, Range, time};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use super::shared_conditions::Candidate;
-use crate::guessed_values::{GuessedValue, changed};
 use crate::variant_runner::Halt;
 
-/// The initial number of seeds used to check whether a regression persists when a guessed input is halved or doubled.
-const SEEDS_IF_WORSE: u32 = 3;
-
-/// A category of guessed values that are varied together, such as request rates or service times.
-struct Guess {
-    name: &'static str,
-    /// The fields or variants that hold this kind of guess.
-    within: &'static [&'static str],
-    /// Multiplies a value of this kind by a factor.
-    scale: fn(&GuessedValue<'_>, f64) -> Option<Item>,
-}
-
-const RATES: &str = "request rates";
-const GUESSES: [Guess; 5] = [
-    Guess { name: RATES, within: &["rate"], scale: |value, factor| value.scaled_rate(factor) },
-    Guess { name: "service times", within: &["Work", "Sleep"], scale: |value, factor| value.scaled(factor) },
-    Guess { name: "start-up times", within: &["startup"], scale: scaled_startup },
-    Guess { name: "worker counts", within: &["workers", "cores"], scale: |value, factor| value.scaled(factor) },
-    Guess { name: "memory usage", within: &["base"], scale: |value, factor| value.scaled_size(factor) },
-];
-/// When guessed start-up times are doubled, they are raised to at least this value, to model a node that must first
-/// pull the image.
-const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
-/// If more than this fraction of the old version's requests are bad even without a fault, it is too unhealthy to serve
-/// as a baseline.
-pub(super) const BROKEN: f64 = 0.2;
-/// The maximum number of seeds per fault drill when a guessed input is halved or doubled.
+/// A version works at a value if, without a fault, the fraction of its requests that are bad rises by at most this.
+const BAD_MAX: f64 = 0.02;
+/// The shares of a range that are tried as its end, until the system works at one.
+const ENDS: [f64; 4] = [1.0, 0.75, 0.5, 0.25];
+/// The number of times that the interval around a break-even value is halved.
+const BISECTIONS: u32 = 3;
+/// A regression is gone at a value if less than this fraction of its size is left.
+const LEFT_MIN: f64 = 0.1;
+/// The maximum number of seeds per drill at another value.
 const SEEDS_MAX: u32 = 10;
-/// The number of seeds used to confirm a regression that appears only when a guessed input is halved or doubled. A
-/// confirmed regression makes the review inconclusive.
+/// The number of seeds that confirm a regression which appears only at another value.
 const SEEDS_CONFIRMING: u32 = 40;
 
-/// The review's verdict before the sensitivity analysis. Each variant holds the fault drills to repeat with different
-/// guessed inputs, to see whether the verdict changes.
-pub(super) enum ProvisionalVerdict<'a> {
-    /// No regression was found, but these fault drills could show one with different guessed inputs.
-    Passed(&'a [Drill]),
-    /// Regressions were found. Each entry has the index of the responsible change, if there is one, and the drills that
-    /// show its regression.
-    Failed(Vec<(Option<usize>, Vec<Drill>)>),
+/// Two versions of the system, whose guesses vary together.
+pub(super) struct Pair<'a> {
+    pub(super) comparison: &'a DrillComparison<'a>,
+    /// The old and the new version, each with the folder of its data files.
+    pub(super) sides: [(&'a Candidate, &'a Path); 2],
 }
 
-pub(super) fn vary(
-    comparison: &DrillComparison<'_>,
-    sides: [(&Candidate, &Path); 2],
-    verdict: &ProvisionalVerdict<'_>,
-    report: &mut GuessReport,
-) -> Result<(), Halt> {
-    if matches!(verdict, ProvisionalVerdict::Failed(regressions) if regressions.is_empty()) {
-        return Ok(());
-    }
-    for kind in &GUESSES {
-        let guess = kind.name;
-        let mut compared = 0;
-        for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
-            let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, kind, factor)) else {
-                continue;
-            };
-            if base.is_like(sides[0].0) && head.is_like(sides[1].0) {
-                continue;
-            }
-            let idle = comparison.run(&base, &Drill::of_system(Kind::NoFault), 1)?;
-            let (requests, bad) = comparison.traffic(&idle);
-            if idle.error().is_some() || bad > BROKEN * requests {
-                continue;
-            }
-            compared += 1;
-            let most_seeds = comparison.cap.min(SEEDS_CONFIRMING);
-            let comparison = DrillComparison {
-                cap: comparison.cap.min(SEEDS_MAX),
-                background: bad / requests.max(1.0),
-                ..comparison.clone()
-            };
-            let trial =
-                Variation { comparison: &comparison, sides: [&base, &head], is_of_rates: guess == RATES, most_seeds };
-            let decisive = |worse, change| DecisiveGuess { guess, is_doubled, worse, change };
-            match verdict {
-                ProvisionalVerdict::Passed(drills) => report
-                    .decisive
-                    .extend(trial.first_worse(drills, false)?.map(|drill| decisive(Some(drill.name()), None))),
-                ProvisionalVerdict::Failed(regressions) => {
-                    for (change, drills) in regressions {
-                        report
-                            .decisive
-                            .extend(trial.first_worse(drills, true)?.is_none().then(|| decisive(None, *change)));
-                    }
+/// The versions and the comparison at one value of a guess.
+struct Varied<'a> {
+    sides: [Candidate; 2],
+    comparison: DrillComparison<'a>,
+}
+
+impl<'a> Pair<'a> {
+    /// Adds to `report` the guesses with which one of `drills` is worse.
+    pub(super) fn find_hidden_regressions(&self, drills: &[Drill], report: &mut GuessReport) -> Result<(), Halt> {
+        for range in Range::all(self.sides[0].0, self.sides[1].0).iter().filter(|own| own.is_unfavourable()) {
+            let Some((end, varied)) = self.end(range, 0, report)? else { continue };
+            let drills = Vec::from_iter(drills.iter().filter(|own| !has_own_load(own)).map(|own| (own, 1)));
+            varied.sides.iter().try_for_each(|side| varied.comparison.warm(side, &drills))?;
+            for (drill, _) in drills {
+                if self.is_worse(&varied, drill)? {
+                    let guess = self.break_even(range, end, &|varied| self.is_worse(varied, drill))?;
+                    report.decisive.push(DecisiveGuess { worse: Some(drill.name()), ..guess });
+                    break;
                 }
             }
         }
-        // Report this kind of guess as varied only if the versions could be compared at both half and double its value.
-        // A value that already breaks the old version says nothing about the change.
-        report.varied.extend((compared == 2).then_some(guess));
+        Ok(())
     }
-    Ok(())
-}
 
-/// The old and new versions of the system, with one category of guessed inputs halved or doubled in both.
-struct Variation<'a> {
-    comparison: &'a DrillComparison<'a>,
-    sides: [&'a Candidate; 2],
-    is_of_rates: bool,
-    /// The number of seeds used to confirm an apparent regression.
-    most_seeds: u32,
-}
+    /// Adds to `report` the first guess with which all the `regressions` of `change` are gone.
+    pub(super) fn find_excuse(
+        &self,
+        change: Option<usize>,
+        regressions: &[&Difference],
+        report: &mut GuessReport,
+    ) -> Result<(), Halt> {
+        for range in Range::all(self.sides[0].0, self.sides[1].0) {
+            if !regressions.iter().all(|own| can_depend(&own.drill, range.guess)) {
+                continue;
+            }
+            // A longer probe timeout is meant for times at which the old version does not work.
+            let working = usize::from(range.guess == Guess::ProbeTimes);
+            let Some((end, varied)) = self.end(&range, working, report)? else { continue };
+            if are_gone(&varied, regressions)? {
+                let guess = self.break_even(&range, end, &|varied| are_gone(varied, regressions))?;
+                report.decisive.push(DecisiveGuess { change, ..guess });
+                break;
+            }
+        }
+        Ok(())
+    }
 
-impl Variation<'_> {
-    /// Returns the first of `drills` in which the new version is worse. `were_worse` means that these drills showed a
-    /// regression with the original guesses. An undecided result then also counts as worse.
-    fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
-        // Identify the drills whose result this guess cannot change. If a surge drill's inputs are guessed, the surge
-        // is sized to reach a fixed utilisation, so only a different request rate affects its result.
-        let is_fixed = |drill: &Drill| match &drill.kind {
-            Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
-            kind => matches!(kind, Kind::BusyDrain(_)),
-        };
-        if let Some(drill) = drills.iter().find(|drill| were_worse && is_fixed(drill)) {
-            return Ok(Some(drill));
-        } else if self.sides[1].loaded.is_err() {
-            return Ok(drills.first());
+    /// Whether the two versions show all `regressions` with the guesses as they are.
+    pub(super) fn shows(&self, regressions: &[&Difference]) -> Result<bool, Halt> {
+        let sides = self.sides.map(|(side, _)| side);
+        regressions.iter().try_fold(true, |all, own| Ok(all && is_left(self.comparison, sides, own)?))
+    }
+
+    /// The versions at `share` of `range`. `None` if they have no guess of that kind.
+    fn at(&self, range: &Range, share: f64) -> Option<Varied<'a>> {
+        let (value, scenarios) = (range.value(share), [self.sides[0].0.scenario()?, self.sides[1].0.scenario()?]);
+        let sides = [range.apply(value, self.sides[0], scenarios)?, range.apply(value, self.sides[1], scenarios)?];
+        let mut comparison = DrillComparison { cap: self.comparison.cap.min(SEEDS_MAX), ..self.comparison.clone() };
+        if range.guess == Guess::CrashTime {
+            comparison.crash_after = time(value);
+        } else if sides[0].is_like(self.sides[0].0) && sides[1].is_like(self.sides[1].0) {
+            return None;
         }
-        let drills: Vec<(&Drill, u32)> = drills
-            .iter()
-            .filter(|drill| !is_fixed(drill))
-            .map(|drill| (drill, if were_worse { SEEDS_IF_WORSE } else { 1 }))
-            .collect();
-        if !were_worse {
-            self.sides.iter().try_for_each(|side| self.comparison.warm(side, &drills))?;
-        }
-        for (drill, seeds) in drills {
-            let is_worse = |comparison: &DrillComparison<'_>, seeds, effects: &[Effect]| {
-                let found = comparison.compare(self.sides, drill, seeds)?.unwrap_or_default();
-                Ok(found.iter().any(|difference| effects.contains(&difference.effect)))
-            };
-            let seemingly = [Effect::Worse, Effect::Undecided];
-            // Confirm a new regression with more seeds, because among hundreds of comparisons one is often worse by
-            // chance.
-            let confirming = DrillComparison { cap: self.most_seeds, ..self.comparison.clone() };
-            let is_confirmed = match were_worse {
-                true => is_worse(self.comparison, seeds, &seemingly)?,
-                false => {
-                    is_worse(self.comparison, seeds, &[Effect::Worse])?
-                        && is_worse(&confirming, confirming.cap, &seemingly)?
-                }
-            };
-            if is_confirmed {
-                return Ok(Some(drill));
+        Some(Varied { sides, comparison })
+    }
+
+    /// The largest share of `range` at which the version with the index `working` works, and the versions there.
+    fn end(&self, range: &Range, working: usize, report: &mut GuessReport) -> Result<Option<(f64, Varied<'a>)>, Halt> {
+        for share in ENDS {
+            let Some(mut varied) = self.at(range, share) else { break };
+            let idle = self.comparison.run(&varied.sides[working], &Drill::of_system(Kind::NoFault), 1)?;
+            let (requests, bad) = self.comparison.traffic(&idle);
+            if idle.error().is_none() && bad <= (self.comparison.background + BAD_MAX) * requests {
+                varied.comparison.background = bad / requests.max(1.0);
+                let name = range.guess.name();
+                report.varied.extend((!report.varied.contains(&name)).then_some(name));
+                return Ok(Some((share, varied)));
             }
         }
         Ok(None)
     }
-}
 
-/// Returns a copy of `version` with all guessed values of one `kind` multiplied by `factor`.
-fn varied(version: &Candidate, folder: &Path, kind: &Guess, factor: f64) -> Option<Candidate> {
-    let scale = |value: &GuessedValue<'_>| (kind.scale)(value, factor).filter(|_| value.is_within(kind.within));
-    Candidate::new("", changed(&Item::parse(version.template.source()).ok()?, &scale).file(), folder).ok()
-}
-
-fn scaled_startup(value: &GuessedValue<'_>, factor: f64) -> Option<Item> {
-    match value.duration() {
-        Some(time) if factor > 1.0 && value.item.name == "startup" && time.scale(factor) < SLOW_STARTUP => {
-            Some(Item::string(&SLOW_STARTUP.to_string()))
+    /// Narrows down where the verdict `changes`, which it does at the share `end` of `range`.
+    fn break_even(
+        &self,
+        range: &Range,
+        end: f64,
+        changes: &dyn Fn(&Varied<'_>) -> Result<bool, Halt>,
+    ) -> Result<DecisiveGuess, Halt> {
+        let (mut same, mut other) = (0.0_f64, end);
+        for _ in 0..BISECTIONS {
+            let middle = same.midpoint(other);
+            let is_other = self.at(range, middle).map(|varied| changes(&varied)).transpose()? == Some(true);
+            *(if is_other { &mut other } else { &mut same }) = middle;
         }
-        _ => value.scaled(factor),
+        let [holds_at, changes_at] = [same, other].map(|share| range.guess.describe(range.value(share)));
+        let (guess, is_doubled) = (range.guess.name(), range.is_rising());
+        Ok(DecisiveGuess { guess, is_doubled, worse: None, change: None, holds_at, changes_at })
     }
+
+    fn is_worse(&self, varied: &Varied<'_>, drill: &Drill) -> Result<bool, Halt> {
+        let has = |comparison: &DrillComparison<'_>, seeds, effects: &[Effect]| {
+            let found = comparison.compare(varied.sides.each_ref(), drill, seeds)?.unwrap_or_default();
+            Ok(found.iter().any(|difference| effects.contains(&difference.effect)))
+        };
+        // More seeds must confirm it, because among hundreds of comparisons one is often worse by chance.
+        let confirming =
+            DrillComparison { cap: self.comparison.cap.min(SEEDS_CONFIRMING), ..varied.comparison.clone() };
+        Ok(varied.sides[1].loaded.is_err()
+            || (has(&varied.comparison, 1, &[Effect::Worse])?
+                && has(&confirming, confirming.cap, &[Effect::Worse, Effect::Undecided])?))
+    }
+}
+
+/// Whether the drill brings the system to a fixed utilisation, whatever the guesses are.
+fn has_own_load(drill: &Drill) -> bool {
+    matches!(&drill.kind, Kind::Surge(surge) | Kind::BusyDrain(surge) if surge.is_guessed)
+}
+
+/// Whether another value of `guess` can show that a regression in `drill` is none.
+fn can_depend(drill: &Drill, guess: Guess) -> bool {
+    match (guess, &drill.kind) {
+        (Guess::ProbeTimes, _) | (Guess::CrashTime, Kind::Crashes) => true,
+        // A start-up that outlasts the time until the crash would turn the drill into another.
+        (Guess::CrashTime, _) | (Guess::Startups, Kind::Crashes) => false,
+        _ if has_own_load(drill) => false,
+        // With fewer requests, a fault harms fewer, but no less of them.
+        (Guess::Rates, kind) => matches!(kind, Kind::NoFault | Kind::AsWritten | Kind::Surge(_)),
+        _ => true,
+    }
+}
+
+fn are_gone(varied: &Varied<'_>, regressions: &[&Difference]) -> Result<bool, Halt> {
+    let sides = varied.sides.each_ref();
+    regressions.iter().try_fold(true, |all, own| Ok(all && !is_left(&varied.comparison, sides, own)?))
+}
+
+/// Whether a substantial part of `regression` is found between `sides`. A drill that cannot run does not excuse it.
+fn is_left(comparison: &DrillComparison<'_>, sides: [&Candidate; 2], regression: &Difference) -> Result<bool, Halt> {
+    let seeds = regression.base.len() as u32;
+    let [old, new] = sides.map(|side| comparison.run(side, &regression.drill, seeds));
+    let runs = [old?, new?];
+    let [old, new] = runs.each_ref().map(|runs| mean(comparison.values(runs, &regression.measure)));
+    Ok(runs.iter().any(|own| own.error().is_some()) || new - old >= LEFT_MIN * regression.size())
 }

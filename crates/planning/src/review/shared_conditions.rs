@@ -10,14 +10,14 @@ use gameday_experiments::study::gate;
 use gameday_syntax::tree::Item;
 use language::Loaded;
 use language::schema::{Expect, Scenario};
-use language::text::{self, Diagnostics, Source};
+use language::text::{self, Diagnostic, Diagnostics, Source};
 use sim_core::Bytes;
 
 use super::Proposal;
 use super::scenario_versions::{Flaw, Version};
 use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
 
-/// The guessed memory usage of a pod, as a fraction of its request in the old version.
+/// The guessed memory usage of a pod, as a fraction of its request in the old version, and at most of its new limit.
 const MEMORY_USED: f64 = 0.6;
 /// The maximum size to which a guessed node pool is enlarged.
 const NODES_MAX: u32 = 3_000;
@@ -85,6 +85,7 @@ pub(super) struct Conditions<'a> {
     /// Whether to apply the user's assumptions file to each version.
     is_assumed: bool,
     base: Item,
+    head: Item,
     /// The guessed `regions` setting, taken from the old or the new version, whichever has more zones.
     regions: Option<Item>,
     /// The checks of the old version, and then those that only the new one has.
@@ -109,6 +110,7 @@ impl<'a> Conditions<'a> {
             proposal,
             is_assumed,
             base: Item::default(),
+            head: Item::default(),
             regions: None,
             checks: Vec::new(),
             nodes: 0,
@@ -122,7 +124,16 @@ impl<'a> Conditions<'a> {
         let sides = [("the old version", &conditions.base, &proposal.base), ("the new version", &new, &proposal.head)];
         let mut regions = Vec::new();
         for (name, tree, side) in sides {
-            let scenario = Candidate::new(name, tree.file(), side.folder())?.loaded?.scenario;
+            let Candidate { loaded, template, .. } = Candidate::new(name, tree.file(), side.folder())?;
+            // A new limit below the assumed usage is a finding of the review, and no mistake in its input.
+            let is_too_small =
+                |error: &Diagnostic| error.path.as_ref().is_some_and(|own| own.ends_with(".memory.limit"));
+            let scenario = match loaded {
+                Err(errors) if std::ptr::eq(tree, &new) && errors.0.iter().all(is_too_small) => {
+                    template.scenario().clone()
+                }
+                loaded => loaded?.scenario,
+            };
             let is_known = |check: &Expect| {
                 // Keep only one SLO per workload for imported versions. Each import merely guesses its SLO from the
                 // timeouts, so a second adds nothing.
@@ -140,6 +151,7 @@ impl<'a> Conditions<'a> {
             );
         }
         conditions.regions = regions.into_iter().max_by_key(|(zones, _)| *zones).map(|(_, regions)| regions);
+        conditions.head = new;
         Ok(conditions)
     }
 
@@ -202,7 +214,7 @@ impl<'a> Conditions<'a> {
     fn same_guesses(&self, scenario: &mut Item) {
         for old in self.base.all("services") {
             let is_guess = |scenario: &Item, path: [&str; 2]| {
-                scenario.at(&["services", &old.name, path[0], path[1]]).is_some_and(Item::is_guess)
+                scenario.at(&["services", &old.name, path[0], path[1]]).is_some_and(Item::has_guess)
             };
             let mut set = |path: [&str; 2], value: Option<Item>| {
                 let value = value.filter(|_| is_guess(scenario, path));
@@ -210,12 +222,15 @@ impl<'a> Conditions<'a> {
                     scenario.entry("services", "{}").entry(&old.name, "()").entry(path[0], "()").set(path[1], value)
                 });
             };
-            set(["pod", "startup"], old.at(&["pod", "startup"]).filter(|startup| startup.is_guess()).cloned());
-            let size = |path: [&str; 2]| old.at(&path)?.as_string()?.parse::<Bytes>().ok().map(Bytes::count);
-            let request = size(["pod", "memory"]).filter(|size| *size > 0).or(size(["memory", "limit"]));
-            let used = size(["memory", "base"])
-                .filter(|size| *size > 0)
-                .or(request.map(|size| (size as f64 * MEMORY_USED / 1_048_576.0).max(1.0) as u64 * 1_048_576));
+            set(["pod", "startup"], old.at(&["pod", "startup"]).filter(|startup| startup.has_guess()).cloned());
+            let size = |service: &Item, path: [&str; 2]| {
+                service.at(&path)?.as_string()?.parse::<Bytes>().ok().map(Bytes::count).filter(|size| *size > 0)
+            };
+            let part = |size: u64| (size as f64 * MEMORY_USED / 1_048_576.0).max(1.0) as u64 * 1_048_576;
+            let request = size(old, ["pod", "memory"]).or(size(old, ["memory", "limit"]));
+            let new_limit = self.head.at(&["services", &old.name]).and_then(|new| size(new, ["memory", "limit"]));
+            let used = size(old, ["memory", "base"]).or(request.map(part));
+            let used = used.map(|used| new_limit.filter(|limit| *limit < used).map_or(used, part));
             set(["memory", "base"], used.map(|size| Item::string(&Bytes::new(size).to_string()).guessed()));
         }
     }

@@ -11,12 +11,12 @@ use sim_core::order::Order;
 
 use super::Proposal;
 use super::comparison::{Difference, DrillComparison};
-use super::drill::{Drill, Kind};
+use super::drill::{CRASH_AFTER, Drill, Kind};
 use super::harm_metrics::Measure;
 use super::regression_attribution::IntermediateVersions;
 use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
 use super::scope::Scope;
-use super::sensitivity::{self, BROKEN, ProvisionalVerdict};
+use super::sensitivity::Pair;
 use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use crate::load_scaling::rounded;
@@ -31,6 +31,9 @@ const BATCH: usize = 8;
 /// A regression is reported as a trade-off if the same change prevents this many bad requests in other fault drills for
 /// each one that it causes.
 const TRADE: f64 = 3.0;
+/// If more than this fraction of the old version's requests are bad even without a fault, it is too unhealthy to serve
+/// as a baseline.
+const BROKEN: f64 = 0.2;
 
 pub(super) struct ReviewStages<'a> {
     proposal: &'a Proposal,
@@ -60,6 +63,7 @@ impl<'a> ReviewStages<'a> {
             is_imported: proposal.base.snapshot().is_some(),
             workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
             background: 0.0,
+            crash_after: CRASH_AFTER,
         };
         Some(ReviewStages {
             proposal,
@@ -247,13 +251,37 @@ impl<'a> ReviewStages<'a> {
         if count == 0 {
             return Ok(());
         }
-        let mut regressions: BTreeMap<Option<usize>, Vec<Drill>> = BTreeMap::new();
+        let mut regressions: BTreeMap<Option<usize>, Vec<&Difference>> = BTreeMap::new();
         for (difference, finding) in
             differences.iter().zip(&review.findings).filter(|(_, finding)| finding.effect == Effect::Worse)
         {
             let changes =
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
-            changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
+            changes.for_each(|change| regressions.entry(change).or_default().push(difference));
+        }
+        let folders = [self.proposal.base.folder(), self.proposal.head.folder()];
+        let whole = Pair { comparison: &self.comparison, sides: [0, 1].map(|at| (self.sides[at], folders[at])) };
+        let report = review.guesses.insert(GuessReport { count, ..GuessReport::default() });
+        for (change, own) in &regressions {
+            // Compare with the new version without this change, so that other changes cannot make up for it.
+            let without =
+                change.filter(|_| self.modelled.len() > 1).and_then(|at| self.intermediates.valid_without(&[at]));
+            let alone = without.as_ref().map(|old| Pair { sides: [(old, folders[1]), whole.sides[1]], ..whole });
+            match alone {
+                Some(alone) if alone.shows(own)? => alone.find_excuse(*change, own, report)?,
+                _ => whole.find_excuse(*change, own, report)?,
+            }
+        }
+        let is_excused = |change: Option<usize>| report.decisive.iter().any(|own| own.change == change);
+        for finding in review.findings.iter_mut().filter(|own| own.effect == Effect::Worse) {
+            let mut changes =
+                finding.changes.iter().copied().map(Some).chain(finding.changes.is_empty().then_some(None));
+            if changes.all(is_excused) {
+                finding.effect = Effect::Undecided;
+            }
+        }
+        if !regressions.is_empty() || !review.mistakes.is_empty() {
+            return Ok(());
         }
         // Select the fault drills to repeat with other values of the guessed inputs. Skip the drills that target
         // callers, and those in which the versions already differ, where every value would show the same trade-off.
@@ -266,17 +294,7 @@ impl<'a> ReviewStages<'a> {
                 && differences.iter().all(|difference| difference.drill != **drill)
         };
         let open: Vec<Drill> = drills.iter().filter(is_open).cloned().collect();
-        let stakes = match regressions.is_empty() && review.mistakes.is_empty() {
-            true => ProvisionalVerdict::Passed(&open),
-            false => ProvisionalVerdict::Failed(regressions.into_iter().collect()),
-        };
-        let sides = [(self.sides[0], self.proposal.base.folder()), (self.sides[1], self.proposal.head.folder())];
-        sensitivity::vary(
-            &self.comparison,
-            sides,
-            &stakes,
-            review.guesses.insert(GuessReport { count, ..GuessReport::default() }),
-        )
+        whole.find_hidden_regressions(&open, report)
     }
 }
 

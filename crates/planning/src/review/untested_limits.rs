@@ -1,5 +1,5 @@
-//! Finds new rate or connection limits that real traffic could reach but the simulated load does not. They make a
-//! review inconclusive.
+//! Finds new rate, connection or memory limits that the real system could reach but the simulated one does not. They
+//! make a review inconclusive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,12 @@ use language::schema::{Scenario, Service, Step, split_reference, walk};
 use language::text;
 use models::component::Component;
 use models::policy::CallPolicy;
+use sim_core::Bytes;
 
 use super::shared_conditions::Candidate;
 use crate::guessed_values::has_guessed_rate;
 
-/// Returns a one-sentence warning for each new rate or connection limit that the review's simulations cannot test.
+/// Returns a one-sentence warning for each new limit that the review's simulations cannot test.
 pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
     let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
     let (new, mut doubts) = (&loaded.scenario, Vec::new());
@@ -30,6 +31,18 @@ pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
         let before = old.services.get(name).map(|service| connections(service).unwrap_or(u32::MAX));
         if let Some(limit) = connections(service).filter(|limit| before.is_some_and(|before| *limit < before)) {
             doubts.push(format!("{name} now takes at most {limit} connections per replica, and the load is a guess."));
+        }
+    }
+    for (name, service) in &new.services {
+        let before = old.services.get(name).map(|own| own.memory.as_ref().map(|memory| memory.limit));
+        let is_lower = |limit: &Bytes| before.is_some_and(|before| before.is_none_or(|before| *limit < before));
+        if let Some(limit) = service.memory.as_ref().map(|memory| memory.limit).filter(is_lower)
+            && written.at(&["services", name, "memory", "base"]).is_some_and(Item::has_guess)
+        {
+            doubts.push(format!(
+                "The change is safe if the peak memory usage of {name} is below {limit}. \
+                 container_memory_working_set_bytes shows it; give it as `memory.base` with --assume."
+            ));
         }
     }
     let known = oversubscribed(old);

@@ -1,0 +1,197 @@
+//! The plausible ranges of the guessed values in a review, and the versions of the system that have another value.
+
+use std::path::Path;
+
+use gameday_syntax::tree::Item;
+use language::guessed_unknowns::{startup_limit, startup_range};
+use language::schema::{LIMIT_DEFAULT, Scenario, Service};
+use sim_core::SimDuration;
+
+use super::drill::CRASH_AFTER;
+use super::shared_conditions::Candidate;
+use crate::guessed_values::{GuessedValue, changed};
+use crate::load_scaling::rounded;
+
+/// Rates and CPU times vary by this factor. The surge covers more load, whatever the guesses are.
+const LOAD_FACTOR: f64 = 4.0;
+/// The factors on guessed workers and cores. A guess of 200 threads may stand for 20 processes.
+const WORKERS: (f64, f64) = (0.1, 4.0);
+/// The factors on the guessed memory usage, which take it from 15% to 90% of the request.
+const MEMORY: (f64, f64) = (0.25, 1.5);
+/// A working system responds within this fraction of its SLO's threshold, and of the timeouts of its probes.
+const WITHIN: f64 = 0.8;
+/// A range of added time starts at this fraction of its end.
+const NEGLIGIBLE: f64 = 0.03;
+/// The time for which a bad release runs before it crashes varies by this fraction.
+const CRASH_SPREAD: f64 = 0.5;
+
+/// A kind of guessed value. All values of a kind vary together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Guess {
+    Rates,
+    ServiceTimes,
+    /// Time that a request waits in a service, for example for a dependency that the files do not show.
+    Waits,
+    ProbeTimes,
+    Startups,
+    Workers,
+    Memory,
+    CrashTime,
+}
+
+impl Guess {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Guess::Rates => "request rates",
+            Guess::ServiceTimes => "service times",
+            Guess::Waits => "waiting times",
+            Guess::ProbeTimes => "probe response times",
+            Guess::Startups => "start-up times",
+            Guess::Workers => "worker counts",
+            Guess::Memory => "memory usage",
+            Guess::CrashTime => "time until a bad release crashes",
+        }
+    }
+
+    /// A value with its unit.
+    pub(super) fn describe(self, value: f64) -> String {
+        match self {
+            Guess::Waits | Guess::ProbeTimes | Guess::Startups | Guess::CrashTime => format!("{value} s"),
+            _ => format!("{} times the guess", two_digits(value)),
+        }
+    }
+}
+
+/// One side of the range of a kind of guess, from its estimate to an end. The values are factors or seconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Range {
+    pub(super) guess: Guess,
+    from: f64,
+    to: f64,
+}
+
+impl Range {
+    /// The ranges that apply to a change from `old` to `new`.
+    pub(super) fn all(old: &Candidate, new: &Candidate) -> Vec<Range> {
+        let (Ok(loaded), Some(new)) = (&old.loaded, new.scenario()) else { return Vec::new() };
+        let (old, tree) = (&loaded.scenario, crate::guessed_values::tree(loaded));
+        let range = |guess, from, to| Range { guess, from, to };
+        let factors = |guess, (low, high)| [range(guess, 1.0, low), range(guess, 1.0, high)];
+        let added = |guess, limit: SimDuration| {
+            range(guess, NEGLIGIBLE * WITHIN * limit.as_secs_f64(), WITHIN * limit.as_secs_f64())
+        };
+        let load = (1.0 / LOAD_FACTOR, LOAD_FACTOR);
+        let mut all = Vec::new();
+        let timeouts = old.services.iter().filter_map(|(name, own)| changed_timeout(own, new.services.get(name)?));
+        all.extend(timeouts.max().map(|timeout| added(Guess::ProbeTimes, timeout)));
+        let is_guessed = |name: &String| tree.at(&["services", name, "pod", "startup"]).is_some_and(Item::has_guess);
+        let startups = old.services.iter().filter(|(name, _)| is_guessed(name));
+        let startups = startups.filter_map(|(_, own)| own.pod.startup.as_ref()?.mean(&loaded.inputs.recordings));
+        let startups = Vec::from_iter(startups.map(|seconds| seconds.max(1.0)));
+        if let Some((shortest, longest)) =
+            startups.iter().copied().reduce(f64::min).zip(startups.iter().copied().reduce(f64::max))
+        {
+            all.push(range(Guess::Startups, shortest, startup_range(longest).1));
+            all.push(range(Guess::Startups, longest, startup_range(shortest).0));
+        }
+        all.push(added(Guess::Waits, old.expect.iter().filter_map(|own| own.within).min().unwrap_or(LIMIT_DEFAULT)));
+        for (guess, ends) in
+            [(Guess::Rates, load), (Guess::ServiceTimes, load), (Guess::Workers, WORKERS), (Guess::Memory, MEMORY)]
+        {
+            all.extend(factors(guess, ends));
+        }
+        let crash = CRASH_AFTER.as_secs_f64();
+        all.extend([-CRASH_SPREAD, CRASH_SPREAD].map(|part| range(Guess::CrashTime, crash, (1.0 + part) * crash)));
+        all
+    }
+
+    pub(super) fn is_rising(&self) -> bool {
+        self.to > self.from
+    }
+
+    /// Whether this side of the range makes life harder for the system.
+    pub(super) fn is_unfavourable(&self) -> bool {
+        self.guess != Guess::CrashTime && self.is_rising() != (self.guess == Guess::Workers)
+    }
+
+    /// The value at `share` of the way from the estimate to the end.
+    pub(super) fn value(&self, share: f64) -> f64 {
+        two_digits(self.from * libm::pow(self.to / self.from, share))
+    }
+
+    /// A copy of `version` in which the guesses of this kind have `value`. `sides` are the old and the new scenario.
+    pub(super) fn apply(
+        &self,
+        value: f64,
+        (version, folder): (&Candidate, &Path),
+        sides: [&Scenario; 2],
+    ) -> Option<Candidate> {
+        let mut tree = Item::parse(version.template.source()).ok()?;
+        let scale = |own: &GuessedValue<'_>| match self.guess {
+            Guess::Rates if own.is_within(&["rate"]) => own.scaled_rate(value),
+            Guess::ServiceTimes if own.is_within(&["Work", "Sleep"]) => own.scaled(value),
+            Guess::Workers if own.is_within(&["workers", "cores"]) => own.scaled(value),
+            Guess::Memory if own.is_within(&["base"]) => own.scaled_size(value),
+            _ => None,
+        };
+        tree = changed(&tree, &scale);
+        for service in tree.at_mut(&["services"]).into_iter().flat_map(Item::members_in_place) {
+            let [Some(old), new] = sides.map(|side| side.services.get(&service.name)) else { continue };
+            match self.guess {
+                Guess::Startups => self.set_startup(service, old, value),
+                Guess::Waits => add_wait(service, value, &|name, steps| {
+                    let is_guessed_time = |step: &Item| ["Work", "Sleep"].contains(&step.head()) && step.has_guess();
+                    !is_probed(old, name) && steps.members().iter().any(is_guessed_time)
+                }),
+                Guess::ProbeTimes => {
+                    let Some(timeout) = new.and_then(|new| changed_timeout(old, new)) else { continue };
+                    let seconds = value.min(WITHIN * timeout.as_secs_f64());
+                    add_wait(service, seconds, &|name, steps| is_probed(old, name) && steps.has_guess());
+                }
+                _ => {}
+            }
+        }
+        Candidate::new("", tree.file(), folder).ok()
+    }
+
+    /// Moves a guessed start-up time towards `seconds`, as far as the probes of the `old` version allow.
+    fn set_startup(&self, service: &mut Item, old: &Service, seconds: f64) {
+        let guess = old.pod.startup.as_ref().and_then(|own| own.mean(&Default::default()));
+        let (Some(startup), Some(guess)) = (service.at_mut(&["pod", "startup"]), guess.filter(|own| *own > 0.0)) else {
+            return;
+        };
+        let (low, high) = startup_range(guess);
+        let (low, high) =
+            if self.is_rising() { (guess, high.min(startup_limit(old)).max(guess)) } else { (low, guess) };
+        *startup = changed(startup, &|own| own.scaled(seconds.clamp(low, high) / guess));
+    }
+}
+
+fn two_digits(value: f64) -> f64 {
+    format!("{value:.1e}").parse().unwrap_or_else(|_| rounded(value))
+}
+
+pub(super) fn time(seconds: f64) -> SimDuration {
+    SimDuration::from_millis((seconds * 1e3).round() as u64)
+}
+
+/// The longer timeout of a probe whose timeout differs between two versions of a service.
+fn changed_timeout(old: &Service, new: &Service) -> Option<SimDuration> {
+    let pairs = [(&old.probes.liveness, &new.probes.liveness), (&old.probes.readiness, &new.probes.readiness)];
+    let timeouts = pairs.into_iter().filter_map(|(old, new)| Some((old.as_ref()?.timeout, new.as_ref()?.timeout)));
+    timeouts.filter(|(old, new)| old != new).map(|(old, new)| old.max(new)).max()
+}
+
+fn is_probed(service: &Service, endpoint: &str) -> bool {
+    let probes = [&service.probes.startup, &service.probes.liveness, &service.probes.readiness];
+    probes.into_iter().flatten().any(|probe| probe.endpoint.as_deref() == Some(endpoint))
+}
+
+/// Makes the endpoints of `service` that `is_wanted` selects, by their name and steps, wait first.
+fn add_wait(service: &mut Item, seconds: f64, is_wanted: &dyn Fn(&str, &Item) -> bool) {
+    for steps in service.at_mut(&["endpoints"]).into_iter().flat_map(Item::members_in_place) {
+        if is_wanted(&steps.name, steps) {
+            steps.members_mut().insert(0, Item::new(format!("Sleep(\"{}\")", time(seconds))));
+        }
+    }
+}

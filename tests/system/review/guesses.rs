@@ -1,0 +1,62 @@
+//! Tests that a review neither passes nor blocks a change on a guess, and names the break-even value.
+
+use super::{edited, review, scratch};
+
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - name: web
+        image: example/web:1
+        ports: [{containerPort: 8080}]
+        lifecycle: {preStop: {sleep: {seconds: 10}}}
+        resources: {requests: {cpu: 250m, memory: 1Gi}, limits: {memory: 4Gi}}
+        readinessProbe: {httpGet: {path: /ready, port: 8080}, periodSeconds: 2, initialDelaySeconds: 25, timeoutSeconds: 2}
+        livenessProbe: {httpGet: {path: /live, port: 8080}, initialDelaySeconds: 60, timeoutSeconds: 2}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
+";
+
+fn assert_inconclusive(old: &str, new: &str, expected: &str) {
+    let (code, found) = review(&scratch(), old, new, "");
+    assert_eq!((code, &found["verdict"]), (0, &"inconclusive".into()), "{found:#}");
+    assert!(found["doubts"][0].as_str().unwrap().contains(expected), "{:#}", found["doubts"]);
+}
+
+#[test]
+fn a_probe_timeout_depends_on_how_late_a_pod_answers() {
+    let patient = WEB.replace("timeoutSeconds: 2", "timeoutSeconds: 10");
+    assert_inconclusive(&patient, WEB, "is safe with the probe response times at 1.4 s or less");
+    assert_inconclusive(WEB, &patient, "is a regression with the probe response times at 1.4 s or less");
+}
+
+#[test]
+fn a_lower_memory_limit_depends_on_the_usage() {
+    assert_inconclusive(WEB, &edited(WEB, "4Gi", "1280Mi"), "safe if the peak memory usage of web is below 1280MiB");
+    assert_inconclusive(&edited(WEB, "1Gi", "4Gi"), &WEB.replace("1Gi", "2Gi").replace("4Gi", "2Gi"), "below 2GiB");
+    let scratch = scratch();
+    for (usage, verdict) in [("900MiB", "no_regression"), ("2GiB", "regression")] {
+        scratch.write("a.ron", &format!(r#"Assumptions(services: {{"web": (memory: (base: "{usage}"))}})"#));
+        assert_eq!(review(&scratch, WEB, &edited(WEB, "4Gi", "1280Mi"), "--assume a.ron").1["verdict"], verdict);
+    }
+}
+
+#[test]
+fn the_time_at_which_a_bad_release_crashes_does_not_decide() {
+    assert_inconclusive(WEB, &edited(WEB, "Seconds: 25", "Seconds: 15"), "time until a bad release crashes");
+}
+
+#[test]
+fn a_guess_does_not_excuse_another_change_in_the_same_review() {
+    let new = WEB.replace("timeoutSeconds: 2", "timeoutSeconds: 10").replace("seconds: 10}}}", "seconds: 0}}}");
+    assert_eq!(review(&scratch(), WEB, &new, "").0, 4);
+}
