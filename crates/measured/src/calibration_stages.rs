@@ -4,16 +4,22 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use gameday_syntax::tree::Item;
 use language::schema::Scenario;
 use language::text::{Code, Diagnostics, Problem, Source};
+use language::unknown_values::{HOST, set_host};
+use telemetry::Interval;
+use telemetry::load_tests::LoadTest;
 
 use crate::base_scenario::{Base, Names};
+use crate::duration_statistics::quantile;
 use crate::fit::{fit, simulate};
 use crate::formatting::{count, listed};
 use crate::inferred_model::Model;
 use crate::reconciliation::{Recorded, reconcile};
 use crate::structure::{Evidence, Part, infer};
 use crate::validate::{self, Comparison};
+use crate::verification::narrowing::narrow;
 use crate::{Calibration, ImportSummary, scenario_writer, undetermined_values, unknown_ranges};
 
 /// The typical number of simulations per fit, used to estimate progress.
@@ -23,8 +29,11 @@ pub(crate) fn calibrate(
     source: &Source,
     folder: &Path,
     evidence: Evidence<'_>,
+    tests: &[(String, LoadTest)],
     progress: &dyn Fn(f64),
 ) -> Result<Calibration, Diagnostics> {
+    let cleaned = crate::background_cpu::removed(source);
+    let source = cleaned.as_ref().unwrap_or(source);
     let scenario = Scenario::without_extensions(source)?;
     if !scenario.services.is_empty() && !scenario.workloads.is_empty() {
         gameday_analysis::parse(source, folder)?;
@@ -52,6 +61,20 @@ pub(crate) fn calibrate(
     let totals =
         simulation.as_ref().map(|run| reconcile(&recorded, &cpu, &loaded, run, &mut model)).unwrap_or_default();
     unknown_ranges::add(&base, (evidence.telemetry, &recorded), &resolve, &mut model);
+    for (name, test) in tests {
+        let draft = Source::new(source.name(), scenario_writer::draft(&base, &model)?);
+        narrow(draft, folder, (name, test), &mut model, &|| on_run(0.5))?;
+    }
+    // The fitted times depend on the host, so a host that is now known needs a new fit.
+    if let Some(cores) = model.narrowed.get(HOST).filter(|[low, high]| low == high).and_then(|own| own[0].parse().ok())
+    {
+        let mut tree = Item::parse(source)?;
+        set_host(&mut tree, cores);
+        let source = Source::new(source.name(), tree.file_like(source.text()));
+        let mut calibration = calibrate(&source, folder, evidence, tests, progress)?;
+        calibration.notes.insert(0, format!("the higher load shows that the host's number of cores is {cores}"));
+        return Ok(calibration);
+    }
     let validation = validate::verdict(held_out, Comparison::new(&model, &model, simulation.as_ref()));
     let source = Source::new(source.name(), scenario_writer::scenario(&base, &model, Some(&validation)));
     gameday_analysis::parse(&source, folder)?;
@@ -68,6 +91,23 @@ pub(crate) fn calibrate(
         endpoints: validation.endpoints,
         unknowns: model.unknowns,
         notes: model.notes,
+    })
+}
+
+/// The traffic of the busiest entry point as a load test. `None` if its rate is unknown.
+pub(crate) fn load_test(source: &Source, evidence: Evidence<'_>, seconds: f64) -> Option<LoadTest> {
+    let scenario = Scenario::without_extensions(source).ok()?;
+    let model = infer(&Base::new(source, &scenario).ok()?, evidence, Part::All);
+    let observed = model.workloads.iter().map(|own| &own.observed).max_by(|a, b| a.count.total_cmp(&b.count))?;
+    let count = observed.rate? * seconds;
+    // A latency without the wait for a worker says little about an overload.
+    let samples = observed.latency.iter().filter(|own| observed.includes_queue && !own.samples.is_empty());
+    let quantiles = samples.flat_map(|own| [0.5, 0.95, 0.99].map(|share| (share, quantile(&own.samples, share))));
+    Some(LoadTest {
+        arrivals: vec![Interval { start: 0.0, length: seconds, count }],
+        failed: count * observed.failed.unwrap_or(0.0),
+        quantiles: quantiles.collect(),
+        ..LoadTest::default()
     })
 }
 

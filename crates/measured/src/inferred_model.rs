@@ -42,6 +42,8 @@ pub(crate) struct Model {
     pub(crate) unknowns: Vec<Unknown>,
     /// The entries of the scenario's `unknowns`.
     pub(crate) ranges: Vec<crate::unknown_ranges::Entry>,
+    /// The lowest and the highest value that load tests leave of an unknown, by its name.
+    pub(crate) narrowed: BTreeMap<String, [String; 2]>,
 }
 
 #[derive(Clone, Debug)]
@@ -82,6 +84,8 @@ pub(crate) struct Service {
     pub(crate) processes_per_series: Option<f64>,
     /// The CPU usage in the latest simulation, in cores.
     pub(crate) used_cores: f64,
+    /// The part of `used_cores` that requests do not wait for.
+    pub(crate) background_cores: f64,
     /// The fraction by which the assumed CPU time is reduced because it is inconsistent with the measured latency.
     pub(crate) refuted_cpu: f64,
     pub(crate) lock: Option<Lock>,
@@ -270,6 +274,8 @@ pub(crate) struct Link {
     /// The calls whose failure does not fail the request, as pairs of caller and callee endpoints.
     pub(crate) optional: BTreeSet<(usize, usize)>,
     pub(crate) pool: Option<Pool>,
+    /// Whether the caller may open a connection for each request, which traces do not show.
+    pub(crate) may_reconnect: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

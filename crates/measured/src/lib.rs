@@ -24,6 +24,7 @@
 //! # Ok::<(), String>(())
 //! ```
 
+mod background_cpu;
 mod base_scenario;
 mod calibration_stages;
 mod call_graph;
@@ -48,9 +49,11 @@ mod validate;
 pub mod verification;
 
 use std::io::Read;
+use std::ops::Range;
 use std::path::Path;
 
 use language::text::{Diagnostics, Source};
+use telemetry::load_tests::LoadTest;
 use telemetry::{ReadOptions, Telemetry};
 
 pub use self::inferred_model::Unknown;
@@ -62,6 +65,11 @@ pub struct Recordings {
     /// A summary of each file that was read.
     pub files: Vec<ImportSummary>,
     formats: Vec<&'static str>,
+    outside_window: Vec<(String, Range<u64>)>,
+    /// The period of each file of requests or spans.
+    periods: Vec<Range<u64>>,
+    /// The tests at a higher load, with their names.
+    load_tests: Vec<(String, LoadTest)>,
     telemetry: Telemetry,
     options: Options,
 }
@@ -78,6 +86,8 @@ pub struct Options {
     pub duration_unit: Option<f64>,
     /// The nginx `log_format` or Apache `LogFormat` of text logs.
     pub log_format: Option<String>,
+    /// The period to use, in seconds since 1970.
+    pub window: Option<Range<f64>>,
 }
 
 impl Recordings {
@@ -104,7 +114,13 @@ impl Recordings {
     pub fn read(&mut self, file: &str, mut input: impl Read) -> Result<(), String> {
         let mut options = ReadOptions::default();
         (options.duration_unit, options.log_format) = (self.options.duration_unit, self.options.log_format.clone());
+        options.window.clone_from(&self.options.window);
         let report = self.telemetry.read(file, &mut input, &options)?;
+        if let Some(period) = report.outside_window {
+            self.outside_window.push((report.file, period));
+            return Ok(());
+        }
+        self.periods.extend(report.period.filter(|_| matches!(report.what, "requests" | "spans")));
         let telemetry::FileReport { file, format, count, what, broken, first_broken, .. } = report;
         self.files.push(ImportSummary { file, count, what, broken, first_broken });
         self.formats.push(format);
@@ -114,6 +130,12 @@ impl Recordings {
     /// The format of each of [`Recordings::files`], such as "OTLP JSON".
     pub fn formats(&self) -> &[&'static str] {
         &self.formats
+    }
+
+    /// The files that have nothing in [`Options::window`], each with the period that it covers. They are not among
+    /// [`Recordings::files`].
+    pub fn outside_window(&self) -> &[(String, Range<u64>)] {
+        &self.outside_window
     }
 
     /// The number of cores of the machine, if the metrics describe exactly one.
@@ -138,14 +160,30 @@ impl Recordings {
             [first, others @ ..] if others.len() > 1 => format!("{first} and {} other files", others.len()),
             names => names.join(", "),
         };
-        let evidence = structure::Evidence {
-            telemetry: &self.telemetry,
-            options: &self.options,
-            trace_files: &trace_files,
-            files: &self.files,
-            has_one_entry: None,
-        };
-        calibration_stages::calibrate(source, folder, evidence, progress)
+        calibration_stages::calibrate(source, folder, self.evidence(&trace_files), &self.load_tests, progress)
+    }
+
+    fn evidence<'a>(&'a self, trace_files: &'a str) -> structure::Evidence<'a> {
+        let Recordings { telemetry, options, files, .. } = self;
+        structure::Evidence { telemetry, options, trace_files, files, has_one_entry: None }
+    }
+
+    /// The periods that the files of requests and spans cover, in seconds since 1970.
+    #[doc(hidden)]
+    pub fn periods(&self) -> &[Range<u64>] {
+        &self.periods
+    }
+
+    /// The traffic of these recordings, which last `seconds`, as a load test of the system in `source`.
+    #[doc(hidden)]
+    pub fn as_load_test(&self, source: &Source, seconds: f64) -> Option<LoadTest> {
+        calibration_stages::load_test(source, self.evidence(""), seconds)
+    }
+
+    /// The tests at a higher load, with their names. Calibration fits nothing to them, but narrows its unknowns.
+    #[doc(hidden)]
+    pub fn load_tests(&mut self) -> &mut Vec<(String, LoadTest)> {
+        &mut self.load_tests
     }
 
     /// Runs [`Recordings::calibrate`], and returns only the calibrated scenario, the notes and the per-endpoint

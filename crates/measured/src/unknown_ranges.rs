@@ -22,6 +22,8 @@ const PARTS: u32 = 3;
 const PART_REQUESTS_MIN: f64 = 100.0;
 /// The most queries that one guessed query stands for.
 const QUERIES_MAX: u32 = 30;
+/// A connection to PostgreSQL takes this many round trips: TCP, the request for TLS, start-up, and two for SCRAM.
+const CONNECT_ROUND_TRIPS: u32 = 5;
 /// CPU usage that requests do not explain gets a range from the first multiple of what they do, up to the second.
 const UNEXPLAINED: (f64, f64) = (1.2, 2.0);
 /// An allowance, in cores, for the CPU usage of a service without requests.
@@ -46,6 +48,7 @@ pub(crate) fn add(
 ) {
     let mut ranges = guessed_queries(base, model);
     ranges.extend(uncovered_cpu(model));
+    ranges.extend(connection_setups(model));
     if model.endpoints.iter().any(|endpoint| endpoint.time.is_some()) && can_scale(base) {
         ranges.push(variation(cpu_spread(telemetry, recorded, resolve)));
     }
@@ -99,7 +102,7 @@ fn uncovered_cpu(model: &Model) -> Vec<Entry> {
                 (ratio, "its CPU metric covers only some of its processes", "add container_cpu_usage_seconds_total")
             }
             None if cores > UNEXPLAINED.0 * explained + IDLE_CORES => (
-                (cores / explained).min(UNEXPLAINED.1),
+                (1.0 + (cores - explained) / (explained - service.background_cores)).min(UNEXPLAINED.1),
                 "it used more CPU than the spans of its requests explain",
                 "measure its CPU usage without traffic",
             ),
@@ -114,6 +117,19 @@ fn uncovered_cpu(model: &Model) -> Vec<Entry> {
         })
     });
     entries.collect()
+}
+
+fn connection_setups(model: &Model) -> impl Iterator<Item = Entry> {
+    model.links.iter().filter(|(_, link)| link.may_reconnect).map(|((from, to), _)| {
+        let names = [from, to].map(|service| &model.services[*service].name);
+        let [from, to] = names.map(|name| Item::string(name).compact());
+        Entry {
+            name: format!("connections-{}-{}", names[0], names[1]),
+            range: format!("ConnectionSetup(from: {from}, to: {to}, low: 0, high: {CONNECT_ROUND_TRIPS})"),
+            basis: "its framework may connect for each request, and no span shows that".to_owned(),
+            measure: "if it keeps its connections, as with Django's CONN_MAX_AGE, delete this entry".to_owned(),
+        }
+    })
 }
 
 fn variation(spread: Option<f64>) -> Entry {

@@ -3,7 +3,7 @@
 use gameday_syntax::tree::Item;
 use import::System;
 use language::text::Source;
-use language::unknown_values::{HOST, host_pool, place_on_host};
+use language::unknown_values::{HOST, set_host};
 
 const UNKNOWN_CORES: &str = r#"(
     range: HostCores(low: 1, high: 64),
@@ -33,14 +33,7 @@ impl Facts {
         anyhow::ensure!(given.is_none() || !has_others, "--cores does not apply to a system that has node pools");
         let has_one_host = self.has_one_host || scenario.at(&["unknowns", HOST]).is_some();
         match given.into_iter().chain(self.cores).min().or(measured.filter(|_| has_one_host)) {
-            Some(cores) => {
-                scenario.entry("nodes", "{}").set(HOST, Item::new(host_pool(cores)));
-                scenario.at_mut(&["unknowns"]).into_iter().for_each(|unknowns| unknowns.remove(HOST));
-                // Docker does not reserve CPU, so a reservation must not keep a container from starting.
-                let services = scenario.at_mut(&["services"]).into_iter().flat_map(Item::members_mut);
-                services.filter_map(|own| own.at_mut(&["pod"])).for_each(|pod| pod.remove("cpu"));
-                place_on_host(&mut scenario);
-            }
+            Some(cores) => set_host(&mut scenario, cores),
             None if self.has_one_host => scenario.entry("unknowns", "{}").set(HOST, Item::new(UNKNOWN_CORES)),
             None => {}
         }

@@ -1,6 +1,6 @@
 //! Tests that an import gives a Compose project its host.
 
-use gameday_test_support::fixtures::telemetry::{combined, counter, log, reply, series};
+use gameday_test_support::fixtures::telemetry::{combined, counter, log, reply, series, traces};
 
 use crate::support::scratch::Scratch;
 
@@ -36,4 +36,20 @@ fn the_cores_come_from_an_option_or_cpuset_or_a_metric_or_are_unknown() {
         assert_eq!(text.contains("role: Proxy"), arguments.contains(".yaml"));
         scratch.expect(0, "run s.ron --duration 20s --no-report --no-fail");
     }
+}
+
+#[test]
+fn cpu_time_that_requests_do_not_wait_for_limits_the_host_without_slowing_them() {
+    let compose = "services: {front: {image: shop, command: gunicorn -w 4 app, ports: ['80:8000']}}";
+    let scratch = Scratch::new("calibration-background", "compose.yaml", compose);
+    scratch.write("t.jsonl", &traces(4, 600, |all, at| all.root(at, at + 38.0)));
+    scratch.write("cpu.json", &reply(&[counter("container_cpu_usage_seconds_total", "name=front", 0.18)]));
+    scratch.expect(0, "import compose.yaml t.jsonl cpu.json --cores 1 --out s.ron");
+    let text = scratch.read("s.ron");
+    assert!(text.contains(r#""background-cpu": ("#) && text.contains(r#"Mirror(to: "background-cpu")"#), "{text}");
+    let output = scratch.run(&["capacity", "s.ron", "--set=duration=1min", "--reps=2", "--format=json"]);
+    let found: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!((found["utilisation_bound"]["rate"].as_f64().unwrap() * 0.045 - 1.0).abs() < 0.06, "{found}");
+    scratch.expect(0, "import t.jsonl cpu.json --into s.ron --out again.ron");
+    assert_eq!(scratch.read("again.ron").matches("background-cpu").count(), text.matches("background-cpu").count());
 }

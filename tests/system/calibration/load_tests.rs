@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use gameday_test_support::fixtures::telemetry::{EPOCH, Servers, Traces};
+use gameday_test_support::fixtures::telemetry::{EPOCH, Servers, Traces, counter, reply};
 use serde_json::Value;
 
 use crate::support::scratch::Scratch;
@@ -60,4 +60,44 @@ fn too_few_requests_are_inconclusive_and_other_files_are_errors() {
     assert!(scratch.expect(1, "verify api.ron api.ron").contains("expected the JSON, CSV or summary of k6"));
     assert!(scratch.expect(1, "verify api.ron few.jtl --workload x").contains("known: users"));
     assert!(scratch.expect(1, "import few.jtl").contains("gameday verify"));
+}
+
+/// An access log of Poisson arrivals, from `start` seconds on, at a server on which `cores` requests run at once.
+fn access_log(rate: f64, cores: usize, start: u64) -> String {
+    let (mut random, mut servers) = (Traces::default(), Servers(vec![0.0; cores]));
+    let (mut text, mut at) = (String::new(), 0.0);
+    while at < 120_000.0 {
+        let end = servers.serve(at, random.about(40.0)).1;
+        let (time, seconds) = ((EPOCH + start) as f64 + end / 1e3, (end - at) / 1e3);
+        writeln!(text, r#"{{"msec": {time:.3}, "request": "GET /", "status": 200, "request_time": {seconds:.3}}}"#)
+            .unwrap();
+        at -= libm::log(random.uniform()) * 1e3 / rate;
+    }
+    text
+}
+
+#[test]
+fn a_higher_load_narrows_the_cores_of_the_host() {
+    let compose = "services: {web: {image: shop, command: gunicorn -w 8 app, ports: ['80:8000']}}";
+    let scratch = Scratch::new("narrowing", "compose.yaml", compose);
+    scratch.write("calm.log", &access_log(3.0, 1, 0));
+    scratch.write("cpu.json", &reply(&[counter("container_cpu_usage_seconds_total", "name=web", 0.12)]));
+    scratch.write("busy.log", &access_log(20.0, 1, 1_000));
+    for (file, rate, cores) in [("small.jtl", 40.0, 1), ("large.jtl", 100.0, 8), ("broken.jtl", 2.0, 1)] {
+        scratch.write(file, &results(rate, cores));
+    }
+    scratch.replace("broken.jtl", "200,true", "500,false");
+    let import = |file: &str| {
+        let _ = std::fs::remove_file(scratch.0.join("s.ron"));
+        let output = scratch.expect(0, &format!("import compose.yaml calm.log cpu.json {file} --out s.ron"));
+        (output, scratch.read("s.ron"))
+    };
+    for file in ["small.jtl", "busy.log"] {
+        let (output, text) = import(file);
+        assert!(text.contains(r#"(count: 1, cpu: "1""#) && !text.contains("HostCores"), "{file}: {output}{text}");
+        scratch.expect(99, "run s.ron --set workloads.customers.rate=40/s --duration 1min --no-report");
+    }
+    let (output, text) = import("large.jtl");
+    assert!(["3", "4"].iter().any(|low| text.contains(&format!("HostCores(low: {low}, high: 64)"))), "{output}{text}");
+    assert!(import("broken.jtl").0.contains("Mismatch"));
 }

@@ -13,6 +13,8 @@ use crate::inferred_model::{Mark, Model, Pool};
 /// The threshold for a warning that requests may hold a database connection during other calls. It is the fraction of
 /// requests that make another call between two database queries.
 const INTERRUPTED_MIN: f64 = 0.01;
+/// The languages whose frameworks, such as Django and Laravel, connect for each request by default.
+const RECONNECTING: [&str; 2] = ["python", "php"];
 
 /// Finds the base scenario's pool through which `caller` calls `callee`. Returns its name, its size, and whether that
 /// size is known rather than guessed.
@@ -78,6 +80,11 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
                 model.services[callee].name
             );
             model.add_unknown(&caller, limit, "add the pool's size to its environment, or set `max` of a `Pool`");
+        }
+        let first = subject.requests.first().map(|index| &subject.traced.requests[*index]);
+        let language = first.map_or("", |own| &subject.traced.traces.processes()[own.process as usize].language);
+        if databases.contains(&callee) && ceiling.is_none() && configured.is_none_or(|pool| !pool.2) {
+            model.links.entry(link).or_default().may_reconnect = RECONNECTING.contains(&language);
         }
         let has_pool = configured.is_some() || size.is_some();
         report_interrupted(subject, callee, has_pool.then_some(&name), model);

@@ -2,8 +2,11 @@
 //!
 //! A service's measured CPU usage is divided among its endpoints in proportion to the time that they spend outside
 //! calls. CPU usage in excess of that time is taken to occur outside the spans, and is divided equally among requests.
+//! On a small host, it becomes [background work](crate::background_cpu).
 
 use super::CHANGE_BASE_MIN_S;
+use crate::background_cpu;
+use crate::base_scenario::Base;
 use crate::inferred_model::{Body, Cpu, Model};
 
 /// Without CPU measurements, a request's time outside calls is assumed to be CPU time. That CPU time is reduced if it
@@ -25,7 +28,7 @@ const CHANGE_DISCOUNT: f64 = 2.0;
 const CALL_OVERHEAD_S: f64 = 1e-3;
 
 /// Sets the CPU time of each endpoint, given the endpoints' request `rates`. Returns the largest relative change.
-pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64 {
+pub(super) fn allocate(base: &Base<'_>, model: &mut Model, rates: &[f64], is_loaded: bool) -> f64 {
     let mut change: f64 = 0.0;
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
         let timed: Vec<usize> = endpoints.into_iter().filter(|index| model.endpoints[*index].time.is_some()).collect();
@@ -55,8 +58,16 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
             Cpu::Waiting => WAITING.0.min(WAITING.1 * own),
             Cpu::Measured { .. } | Cpu::Unknown => own * unknown * (1.0 - model.services[service].refuted_cpu),
         };
-        let cpu: Vec<f64> = timed.iter().zip(&times).map(cpu).collect();
-        model.services[service].used_cores = sum(&mut cpu.iter().copied());
+        let mut cpu: Vec<f64> = timed.iter().zip(&times).map(cpu).collect();
+        let used = sum(&mut cpu.iter().copied());
+        // Without a measured time of its own, an endpoint's CPU time is all that is known of its duration.
+        let has_time = |index: usize| model.endpoints[index].time.as_ref().is_some_and(|own| !own.source.is_empty());
+        if background_cpu::applies(base, service) {
+            let all = cpu.iter_mut().zip(&times).zip(&timed).filter(|(_, index)| has_time(**index));
+            all.for_each(|((cpu, own), _)| *cpu = cpu.min(own.max(0.0)));
+        }
+        model.services[service].used_cores = used;
+        model.services[service].background_cores = used - sum(&mut cpu.iter().copied());
         for (index, cpu) in timed.iter().zip(cpu) {
             let Some(time) = &mut model.endpoints[*index].time else { continue };
             // Ignore tiny changes, because simulated rates are noisy.

@@ -46,7 +46,7 @@ pub(crate) fn fit(
     let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
     let mut steps = vec![endpoint_times::Step::default(); model.endpoints.len()];
     let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();
-    cpu_time_fraction::allocate(model, &rates, is_loaded);
+    cpu_time_fraction::allocate(base, model, &rates, is_loaded);
     for run in 1.. {
         let source = Source::new(base.source.name(), scenario_writer::scenario(base, model, None));
         let loaded = gameday_analysis::parse(&source, folder)?;
@@ -54,7 +54,7 @@ pub(crate) fn fit(
         on_run();
         let before = model.clone();
         let change = match &simulation {
-            Some(simulation) => adjust(model, simulation, &mut steps, is_loaded),
+            Some(simulation) => adjust(base, model, simulation, &mut steps, is_loaded),
             None => shorten(model),
         };
         tracing::debug!(run, change, tolerance = TOLERANCE, is_saturated = simulation.is_none(), "fitting iteration");
@@ -70,7 +70,13 @@ pub(crate) fn fit(
 }
 
 /// Moves the model towards the measurements, and returns the largest relative change.
-fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [endpoint_times::Step], is_loaded: bool) -> f64 {
+fn adjust(
+    base: &Base<'_>,
+    model: &mut Model,
+    simulation: &Simulation,
+    steps: &mut [endpoint_times::Step],
+    is_loaded: bool,
+) -> f64 {
     let runs: Vec<Option<&Simulated>> =
         (0..model.endpoints.len()).map(|endpoint| simulation.endpoints.get(&model.reference(endpoint))).collect();
     let rates: Vec<f64> = runs.iter().map(|run| run.map_or(0.0, |run| run.attempts / simulation.seconds)).collect();
@@ -79,7 +85,7 @@ fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [endpoint_time
     if is_loaded {
         change = change.max(adjust_calls(model, &rates));
     }
-    change.max(cpu_time_fraction::allocate(model, &rates, is_loaded))
+    change.max(cpu_time_fraction::allocate(base, model, &rates, is_loaded))
 }
 
 /// Scales down the service times that still include queueing, after a simulation was too saturated to finish. Returns

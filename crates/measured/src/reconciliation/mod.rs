@@ -127,7 +127,8 @@ fn cpu_row(usage: &CpuUsage, (loaded, simulation): (&Loaded, &Simulation), model
         let attempts = simulation.endpoints.get(&format!("{name}/{endpoint}")).map_or(0.0, |own| own.attempts);
         attempts / simulation.seconds * work(steps, loaded).0
     };
-    let (recorded, simulated) = (usage.cores, loaded.scenario.services.get(name)?.endpoints.iter().map(cores).sum());
+    let in_requests: f64 = loaded.scenario.services.get(name)?.endpoints.iter().map(cores).sum();
+    let (recorded, simulated) = (usage.cores, in_requests + model.services[index].background_cores);
     let exceeds = |one: f64, other: f64| one > (1.0 + 2.0 * TOLERANCE) * other + IDLE_CORES;
     let agreement = match (exceeds(simulated, recorded), exceeds(recorded, simulated)) {
         (true, _) => Agreement::Differs,

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_syntax::tree::one_line;
 
+use language::text::{Diagnostics, Source};
+
 use self::patch::Patch;
 use self::ron::{Item, group, quoted};
 use crate::Verdict;
@@ -42,8 +44,16 @@ pub(crate) fn scenario(base: &Base<'_>, model: &Model, validation: Option<&Valid
         unknowns::write(patch.scenario(), model);
         patch.put("calibration", record(model, validation));
     }
+    crate::background_cpu::add(patch.scenario(), model);
     language::unknown_values::place_on_host(patch.scenario());
     patch.apply()
+}
+
+/// The text of the calibrated scenario with its unknowns, before it is validated.
+pub(crate) fn draft(base: &Base<'_>, model: &Model) -> Result<String, Diagnostics> {
+    let mut tree = Item::parse(&Source::new(base.source.name(), scenario(base, model, None)))?;
+    unknowns::write(&mut tree, model);
+    Ok(tree.file())
 }
 
 /// Builds the scenario's `calibration` field, which records the verdict, the recorded rates and the unknown limits.

@@ -26,6 +26,11 @@ pub(super) fn write(scenario: &mut Item, model: &Model) {
         }
     }
     model.ranges.iter().map(entry).for_each(|own| unknowns.push(own));
+    for (name, ends) in &model.narrowed {
+        for (end, value) in ["low", "high"].into_iter().zip(ends) {
+            unknowns.at_mut(&[name, "range"]).into_iter().for_each(|range| range.set(end, Item::new(value)));
+        }
+    }
     if unknowns.members().is_empty() {
         scenario.remove("unknowns");
     }

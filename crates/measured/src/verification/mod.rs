@@ -3,6 +3,7 @@
 //! Nothing is fitted. The predicted range covers several seeds, and the variation of service times that the scenario's
 //! `unknowns` give. If the scenario is off, its other unknowns are tried one at a time, to name a value that would agree.
 
+pub(crate) mod narrowing;
 mod replay;
 
 use gameday_analysis::Template;
@@ -102,7 +103,7 @@ pub fn verify(
 ) -> Result<Verification, Diagnostics> {
     let loaded = template.load(&replay::overrides(template.scenario(), workload, test))?;
     let verifier = Verifier { loaded: &loaded, workload, test, progress };
-    let runs = verifier.runs(None);
+    let runs = verifier.runs(&[]);
     let metrics = runs.as_ref().map(|runs| verifier.compare(runs)).unwrap_or_default();
     let mut notes = Vec::new();
     let verdict = if runs.is_none() || metrics.iter().any(|own| !own.agrees) {
@@ -157,14 +158,14 @@ impl Verifier<'_> {
         self.loaded.scenario.open_unknowns(&self.loaded.inputs).into_iter().map(|(_, own)| &own.range)
     }
 
-    /// Runs the scenario, with one unknown at an `assumed` value. `None` if a run with the estimates had to stop.
-    fn runs(&self, assumed: Option<(&UnknownRange, &str)>) -> Option<Runs> {
+    /// Runs the scenario, with some unknowns at `assumed` values. `None` if a run with the estimates had to stop.
+    fn runs(&self, assumed: &[(&UnknownRange, &str)]) -> Option<Runs> {
         let variation = self.ranges().find(|range| matches!(range, UnknownRange::ServiceTime { .. }));
         let values = variation.map(UnknownRange::values).unwrap_or_default();
         let ends = values.first().into_iter().chain(values.last()).map(|value| variation.zip(Some(value.as_str())));
         let mut runs = Vec::new();
         for end in std::iter::once(None).chain(ends) {
-            let values = Vec::from_iter(assumed.into_iter().chain(end));
+            let values = Vec::from_iter(assumed.iter().copied().chain(end));
             let (scenario, inputs) = assume(&self.loaded.scenario, &self.loaded.inputs, &values).ok()?;
             for seed in 0..(SEEDS.0 / self.test.count()).clamp(1.0, SEEDS.1) as u64 {
                 match replay::simulate(&scenario, &inputs, self.workload, seed) {
@@ -218,7 +219,7 @@ impl Verifier<'_> {
             let mut tried = Vec::from_iter((0..TRIED_VALUES).map(|step| &values[values.len() - 1 - from_worst(step)]));
             tried.dedup();
             let agrees = |value: &&String| {
-                self.runs(Some((range, value))).is_some_and(|runs| self.compare(&runs).iter().all(|own| own.agrees))
+                self.runs(&[(range, value)]).is_some_and(|runs| self.compare(&runs).iter().all(|own| own.agrees))
             };
             let value = tried.into_iter().find(agrees)?;
             Some(format!("The scenario would agree if {} were {value}.", range.subject()))
