@@ -4,7 +4,7 @@
 log=$(mktemp -d)
 trap 'rm -rf "$log"' EXIT
 
-export PATH=$PATH:/usr/sbin:$PWD/target/tools/conda/bin
+export PATH=$PWD/target/tools/conda/bin:$PATH:/usr/sbin
 # The file that lists the skipped steps and tests of a whole run.
 export GAMEDAY_SKIPS=${GAMEDAY_SKIPS:-$log/skips}
 if [ "$(id -u)" = 0 ] && [ -d ../shared/cases ]; then

@@ -5,6 +5,7 @@
 
 mod capacity;
 mod help_examples;
+mod import;
 mod review;
 mod study;
 mod suite;
@@ -13,6 +14,9 @@ mod verify;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
+#[cfg(feature = "mcp")]
+pub(crate) use self::import::LIVE;
+pub(crate) use self::import::{DurationUnit, ImportArgs, Moment};
 pub(crate) use capacity::{CapacityArgs, Lost};
 use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -46,7 +50,6 @@ const REPLICATION: &str = "Replication";
 const BACKUPS: &str = "Backups";
 const HELM: &str = "Helm";
 const COMPOSE: &str = "Compose";
-const TELEMETRY: &str = "Telemetry options";
 
 /// Options that every subcommand accepts.
 #[derive(Debug, Args)]
@@ -488,80 +491,6 @@ pub(crate) struct NewArgs {
     /// With --ci: create a workflow that reviews pull requests instead
     #[arg(long, requires = "ci")]
     pub(crate) review: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ImportArgs {
-    /// Files, charts, overlays or repositories to import; from a folder, the deployment closest to production is
-    /// chosen; - reads standard input
-    #[arg(value_name = "FILE", required = true)]
-    pub(crate) files: Vec<PathBuf>,
-    /// Scenario to calibrate: measurements replace its `// guess` values in the output, and the file is not modified
-    #[arg(long, value_name = "FILE")]
-    pub(crate) into: Option<String>,
-    /// Rates, service times, calls and SLOs that replace the guesses
-    #[arg(long, value_name = "FILE", conflicts_with = "into")]
-    pub(crate) assume: Option<String>,
-    /// Also write what the telemetry measures to this new file, for --assume
-    #[arg(help_heading = TELEMETRY, long, value_name = "FILE", conflicts_with = "assume")]
-    pub(crate) write_assumptions: Option<PathBuf>,
-    /// Write to this file, which must not exist, instead of standard output
-    #[arg(long, short, value_name = "FILE")]
-    pub(crate) out: Option<PathBuf>,
-    /// Exit with 99 and write no scenario if a setting that affects traffic is not modelled, an input is unreadable, or
-    /// the scenario is not validated against the telemetry
-    #[arg(long)]
-    pub(crate) strict: bool,
-    /// Output format; json has the whole summary, the origin of each value, and the scenario
-    #[arg(long, default_value = "human")]
-    pub(crate) format: Format,
-    /// Values file for a Helm chart; repeatable, and later files take precedence
-    #[arg(help_heading = HELM, long, value_name = "FILE")]
-    pub(crate) values: Vec<PathBuf>,
-    /// Render a chart without the dependencies that are not downloaded
-    #[arg(help_heading = HELM, long)]
-    pub(crate) skip_missing_charts: bool,
-    /// Compose profile to enable; repeatable
-    #[arg(help_heading = COMPOSE, long, value_name = "NAME")]
-    pub(crate) profile: Vec<String>,
-    /// File of variables for Compose, instead of .env; repeatable
-    #[arg(help_heading = COMPOSE, long, value_name = "FILE")]
-    pub(crate) env_file: Vec<String>,
-    /// Number of cores of the one machine on which all services run
-    #[arg(help_heading = COMPOSE, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=8192))]
-    pub(crate) cores: Option<u32>,
-    /// Share of the requests that have a trace, such as 10% or 0.1, if no log or metric counts them
-    #[arg(help_heading = TELEMETRY, long, value_name = "SHARE", value_parser = sample_ratio)]
-    pub(crate) sample_ratio: Option<f64>,
-    /// Unit of the durations in access logs whose format does not fix it
-    #[arg(help_heading = TELEMETRY, long, value_name = "UNIT")]
-    pub(crate) duration_unit: Option<DurationUnit>,
-    /// The nginx log_format or Apache LogFormat of text logs, if it is not recognised
-    #[arg(help_heading = TELEMETRY, long, value_name = "FORMAT")]
-    pub(crate) log_format: Option<String>,
-}
-
-/// The unit of a duration in an access log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum DurationUnit {
-    S,
-    Ms,
-    Us,
-    Ns,
-}
-
-impl DurationUnit {
-    pub(crate) fn seconds(self) -> f64 {
-        [1.0, 1e-3, 1e-6, 1e-9][self as usize]
-    }
-}
-
-fn sample_ratio(text: &str) -> Result<f64, String> {
-    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
-    let ratio = number.trim().parse::<f64>().ok().map(|number| number / whole);
-    ratio
-        .filter(|ratio| *ratio > 0.0 && *ratio <= 1.0)
-        .ok_or_else(|| "expected a share above 0 and up to 100%".to_owned())
 }
 
 #[cfg(feature = "mcp")]

@@ -1,5 +1,6 @@
 //! Fits a scenario to recorded telemetry, and writes it with the result of its validation.
 
+use std::ops::Range;
 use std::path::Path;
 
 use import::summary::Summary;
@@ -12,8 +13,9 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::progress::StepReporter;
 
-pub(super) fn options(args: &ImportArgs) -> Options {
+pub(super) fn options(args: &ImportArgs, window: Option<Range<f64>>) -> Options {
     let mut options = Options::default();
+    options.window = window;
     options.sample_ratio = args.sample_ratio;
     options.duration_unit = args.duration_unit.map(DurationUnit::seconds);
     options.log_format.clone_from(&args.log_format);
@@ -24,11 +26,12 @@ pub(super) fn options(args: &ImportArgs) -> Options {
 /// configuration files.
 pub(super) fn calibrate(
     source: &Source,
-    recordings: &Recordings,
+    recordings: Recordings,
     summary: Option<&Summary>,
     args: &ImportArgs,
     console: &Console,
 ) -> anyhow::Result<Exit> {
+    let recordings = &super::higher_load::separate(recordings, source, args)?;
     let place = args.into.as_ref().map(Path::new).or(args.out.as_deref());
     let folder = place.and_then(Path::parent).unwrap_or(Path::new(""));
     let progress = StepReporter::new(console.is_quiet());

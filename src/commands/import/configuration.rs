@@ -34,8 +34,8 @@ pub(super) fn convert(inputs: Vec<Input>, args: &ImportArgs) -> anyhow::Result<(
 
 /// Names the scenario after the output file or, if there is none, after the first input file.
 pub(super) fn name(args: &ImportArgs) -> String {
-    let path = args.out.as_ref().unwrap_or(&args.files[0]);
-    let name = path.file_stem().filter(|name| *name != "-");
+    let path = args.out.as_ref().or(args.files.first());
+    let name = path.and_then(|path| path.file_stem()).filter(|name| *name != "-");
     name.map_or_else(|| "imported".to_owned(), |name| name.to_string_lossy().into_owned())
 }
 

@@ -126,10 +126,11 @@ fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Res
         bytes = decode(bytes).with_context(unreadable)?.into_bytes();
     }
     let start = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    anyhow::ensure!(
-        !LoadTest::is_one(start),
-        "{name} has the results of a load test; import the other files, then compare with `gameday verify SCENARIO {name}`"
-    );
+    if LoadTest::is_one(start) {
+        let test = LoadTest::read(&mut start.chain(input)).map_err(anyhow::Error::msg).with_context(unreadable)?;
+        recordings.load_tests().push((name.into_owned(), test));
+        return Ok(None);
+    }
     if Recordings::is_telemetry(&name, start) && !is_configuration(&name, &String::from_utf8_lossy(start)) {
         let size = fs::metadata(path).map_or(0, |metadata| metadata.len());
         let input =

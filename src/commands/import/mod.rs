@@ -6,9 +6,12 @@ mod assumptions;
 mod calibration;
 mod calibration_report;
 mod configuration;
+mod higher_load;
 mod host;
 mod inputs;
+mod live;
 mod output;
+mod window;
 
 use std::path::Path;
 use std::{fs, panic, thread};
@@ -31,20 +34,29 @@ const UNSAVED: &str = "the imported scenario";
 pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.as_deref().map_or(Ok(()), output::ensure_new)?;
     args.write_assumptions.as_deref().map_or(Ok(()), output::ensure_new)?;
-    let mut recordings = Recordings::new(calibration::options(args));
+    let period = window::of(args)?;
+    let mut recordings = Recordings::new(calibration::options(args, period.clone()));
     let inputs = inputs::read(&args.files, &mut recordings, console)?;
+    if let Some(folder) = period.as_ref().map(|period| live::fetch(args, period, console)).transpose()?.flatten() {
+        inputs::read(&[folder], &mut recordings, console)?;
+    }
+    window::check(&recordings, console)?;
     let has_telemetry = !recordings.files.is_empty();
     ensure!(
         has_telemetry || (args.sample_ratio, args.duration_unit, &args.log_format) == (None, None, &None),
         "--sample-ratio, --duration-unit and --log-format apply only to telemetry files"
     );
+    if let Some((name, _)) = recordings.load_tests().first().filter(|_| !has_telemetry) {
+        bail!("{name} is a load test, which needs a calm recording beside it; or use `gameday verify SCENARIO {name}`");
+    }
+    ensure!(has_telemetry || period.is_none(), "--since and --until apply only to telemetry");
     ensure!(has_telemetry || args.write_assumptions.is_none(), "--write-assumptions needs traces, logs or metrics");
     ensure!(!inputs.is_empty() || args.assume.is_none(), "--assume applies only to configuration files");
     if args.into.is_some() || inputs.is_empty() {
         return match uncalibrated(&inputs, args)? {
             Ok(source) => {
                 let source = host::Facts::default().add_to(source, args.cores, recordings.machine_cores())?;
-                calibration::calibrate(&source, &recordings, None, args, console)
+                calibration::calibrate(&source, recordings, None, args, console)
             }
             Err(errors) => Ok(invalid(&errors, console)),
         };
@@ -74,7 +86,7 @@ pub(crate) fn import(args: &ImportArgs, console: &Console) -> anyhow::Result<Exi
     }
     if has_telemetry {
         summary.gaps().iter().for_each(|gaps| console.warning(gaps));
-        return calibration::calibrate(&source, &recordings, Some(&summary), args, console);
+        return calibration::calibrate(&source, recordings, Some(&summary), args, console);
     }
     show(&summary, Some(source.text()), args, console)?;
     args.assume

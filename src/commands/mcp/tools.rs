@@ -14,6 +14,8 @@ use crate::args::Cli;
 const NO_TOOLS: [&str; 7] = ["fmt", "lsp", "mcp", "completions", "man", "reference", "play"];
 /// Arguments that the MCP tools omit, because they are useful only in an interactive terminal.
 const NO_ARGUMENTS: [&str; 5] = ["open", "watch", "progress", "help", "version"];
+/// The options under this heading are omitted too, so that a tool call cannot send the user's token to a URL.
+const LIVE: Option<&str> = Some(crate::args::LIVE);
 /// The clap value names that mark an argument as a file or folder path.
 const PATHS: [&str; 2] = ["FILE", "DIR"];
 const WRITE: &str = "write";
@@ -31,7 +33,8 @@ fn subcommands(cli: &Command) -> impl Iterator<Item = &Command> {
 }
 
 fn arguments(subcommand: &Command) -> impl Iterator<Item = &Arg> {
-    subcommand.get_arguments().filter(|arg| !arg.is_global_set() && !NO_ARGUMENTS.contains(&arg.get_id().as_str()))
+    let is_offered = |arg: &&Arg| !NO_ARGUMENTS.contains(&arg.get_id().as_str()) && arg.get_help_heading() != LIVE;
+    subcommand.get_arguments().filter(|arg| !arg.is_global_set()).filter(is_offered)
 }
 
 fn is_path(arg: &Arg) -> bool {
@@ -83,8 +86,9 @@ fn schema(subcommand: &Command) -> Value {
         entry["description"] = json!(format!("{form}{about}{default}"));
         (arg.get_id().to_string(), entry)
     };
-    let required: Vec<&str> =
-        arguments(subcommand).filter(|arg| arg.is_required_set()).map(|arg| arg.get_id().as_str()).collect();
+    // Without the live options, `import` needs its files.
+    let is_required = |arg: &&Arg| arg.is_required_set() || (arg.is_positional() && subcommand.get_name() == "import");
+    let required: Vec<&str> = arguments(subcommand).filter(is_required).map(|arg| arg.get_id().as_str()).collect();
     let properties: serde_json::Map<String, Value> = arguments(subcommand).map(property).collect();
     json!({ "type": "object", "properties": properties, "required": required })
 }

@@ -2,6 +2,9 @@
 
 mod command;
 mod host;
+mod live_failures;
+mod live_servers;
 mod load_tests;
 mod real_systems;
+mod time_window;
 mod warnings;
