@@ -13,8 +13,8 @@ class Service:
     command: list
     env: dict
     replicas: int
-    port: int
-    mounted: str  # the contents of a proxy's configuration file
+    port: int  # 0 if it does not listen
+    mounted: str  # the contents of its configuration file
 
 
 def read(path):
@@ -28,14 +28,15 @@ def read(path):
 def compose(folder, name, spec):
     command = spec.get("command", [])
     shared = (folder / spec["env_file"]).read_text().split() if "env_file" in spec else []
+    files = [folder / volume.split(":")[0] for volume in spec.get("volumes", []) if volume.startswith("./")]
     return Service(
         name=name,
         image=spec["image"].split(":")[0],
         command=shlex.split(command) if isinstance(command, str) else command,
         env=dict(line.split("=", 1) for line in shared) | spec.get("environment", {}),
         replicas=spec.get("deploy", {}).get("replicas", 1),
-        port=int((spec.get("expose") or spec["ports"])[0].split(":")[-1]),
-        mounted="".join((folder / volume.split(":")[0]).read_text() for volume in spec.get("volumes", [])),
+        port=int((spec.get("expose") or spec.get("ports", ["0"]))[0].split(":")[-1]),
+        mounted="".join(file.read_text() for file in files),
     )
 
 

@@ -24,8 +24,10 @@ def run(*command, **options):
     subprocess.run(command, check=True, **options)
 
 
-def conda(tools):
-    run("micromamba", "create", "-qy", "--prefix", tools / "conda", "--override-channels", "-c", "conda-forge", *CONDA)
+def conda(tools, packages=CONDA):
+    prefix = tools / "conda"
+    action = "install" if (prefix / "conda-meta").exists() else "create"
+    run("micromamba", action, "-qy", "--prefix", prefix, "--override-channels", "-c", "conda-forge", *packages)
 
 
 def debian(tools):
@@ -49,13 +51,25 @@ def node(tools):
     run("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", cwd=tools / "node")
 
 
-def python(tools):
+def python(tools, folder=HERE):
     run(sys.executable, "-m", "venv", tools / "python")
-    run(tools / "python/bin/pip", "install", "--quiet", "-r", HERE / "requirements.txt")
+    run(tools / "python/bin/pip", "install", "--quiet", "-r", folder / "requirements.txt")
 
 
-def install(tools):
+def application(tools: Path, folder: Path) -> None:
+    """Each third-party application has its own environments, because their libraries conflict."""
+    if (folder / "conda.txt").exists():
+        conda(tools / folder.name, (folder / "conda.txt").read_text().split())
+    if (folder / "requirements.txt").exists():
+        python(tools / folder.name, folder)
+
+
+def install(tools, folders):
     tools.mkdir(parents=True, exist_ok=True)
-    for step in conda, debian, go, node, python:
+    third_party = [folder for folder in folders if (folder / "application.py").exists()]
+    for step in [conda, python] if third_party == folders else [conda, debian, go, node, python]:
         print(f"Installing: {step.__name__}", flush=True)
         step(tools)
+    for folder in third_party:
+        print(f"Installing: {folder.name}", flush=True)
+        application(tools, folder)

@@ -22,7 +22,8 @@ def arguments():
     tools = os.environ.get("REALITY_TOOLS", HERE.parents[2] / "target/reality")
     parser.add_argument("--tools", type=Path, default=tools, help="where to install (default: target/reality)")
     commands = parser.add_subparsers(dest="command", required=True)
-    commands.add_parser("install", help="install the servers and libraries")
+    command = commands.add_parser("install", help="install the servers and libraries")
+    command.add_argument("systems", nargs="*", type=system, help="default: all")
     for name, purpose in ("calm", "record the calm period"), ("measure", "measure the bad days"):
         command = commands.add_parser(name, help=purpose)
         command.add_argument("systems", nargs="+", type=system)
@@ -55,7 +56,11 @@ def run_systems(options, tools):
         os.execv(python, [python, *sys.argv])
     import periods
 
-    periods.together(getattr(periods, options.command), options.systems, tools, options.smoke_test)
+    # A third-party system needs both cores, so it runs alone.
+    alone = [folder for folder in options.systems if (folder / "application.py").exists()]
+    others = [folder for folder in options.systems if folder not in alone]
+    for group in filter(None, [others, *([folder] for folder in alone)]):
+        periods.together(getattr(periods, options.command), group, tools, options.smoke_test)
 
 
 def main():
@@ -64,7 +69,8 @@ def main():
     if options.command == "install":
         import install
 
-        install.install(options.tools.resolve())
+        folders = options.systems or sorted(path.parent for path in HERE.glob("*/system.json"))
+        install.install(options.tools.resolve(), folders)
     elif options.command == "predict":
         import predict
 

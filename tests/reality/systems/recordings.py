@@ -31,6 +31,7 @@ class Names:
             str(system.folder / "src"): "/app",
             str(system.folder.parent): "/app",
             str(system.tools): "/opt",
+            str(system.run): "/data",
             str(Path(shutil.which("node")).resolve()): "/usr/local/bin/node",
         }
 
@@ -46,6 +47,7 @@ class Names:
     def attributes(self, values, reporter):
         """Returns the attributes to replace, as text."""
         changes = {"host.name": reporter, "host.id": reporter, "process.owner": "app"}
+        changes["celery.hostname"] = f"{values.get('celery.hostname', '').split('@')[0]}@{reporter}"
         changes["exception.stacktrace"] = "removed"
         for port, (name, address) in PORTS.items():
             if instance := self.by_port.get(int(values.get(port, 0))):
@@ -104,16 +106,17 @@ FORMATS = {"/v1/traces": otlp, "/api/v2/spans": zipkin, "/api/traces": thrift}
 
 def write(system, out, start, seconds, log_offset):
     names, batches = Names(system), list(system.collector.batches)
-    (path,) = {path for _, path, _ in batches}
     span = {"start": int(start) + 1, "end": int(start) + seconds, "step": 5}
     files = [
-        FORMATS[path](batches, names),
+        *(FORMATS[path](batches, names) for path in {path for _, path, _ in batches}),
         ("access.log", (system.run / "access.log").read_bytes()[log_offset:].decode()),
         ("prometheus.json", system.ask_prometheus("query_range", query=system.spec["metrics"], **span)),
     ]
+    if missing := set(system.spec["recordings"]) - {f"calm/{name}.gz" for name, _ in files}:
+        raise SystemExit(f"nothing was recorded for {', '.join(missing)}")
     out.mkdir(exist_ok=True)
     for name, text in files:
         text = names.text(text)
         (out / f"{name}.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
-        if f'"{socket.gethostname()}"' in text:
+        if re.search(f'["@]{re.escape(socket.gethostname())}"', text):
             print(f"warning: {out / name}.gz contains this machine's name")

@@ -1,27 +1,28 @@
 """Starts the stock images of a configuration, and Prometheus, as plain processes on 127.0.0.1."""
 
 import json
-import os
 import re
-import shutil
 import subprocess
 import time
 
+import cadvisor
+
 
 def postgres(system, instance):
-    data, user = system.run / instance.name, "nobody" if os.getuid() == 0 else None
-    data.mkdir()
-    if user:
-        shutil.chown(data, user)
+    data, user = system.home(instance), system.user
     owner = instance.service.env["POSTGRES_USER"]
     options = {"env": system.env, "cwd": data, "stdout": subprocess.DEVNULL}
     subprocess.run(["initdb", "--no-sync", "-A", "trust", "-U", owner, data], user=user, check=True, **options)
     address = ["-h", "127.0.0.1", "-p", str(instance.port)]
-    system.spawn(instance.name, ["postgres", "-D", data, *address, "-F", "-k", ""], instance.port, user=user)
+    fsync = [] if system.application else ["-F"]
+    system.spawn(instance.name, ["postgres", "-D", data, *address, *fsync, "-k", ""], instance.port, user=user)
     while subprocess.run(["pg_isready", "-q", "-U", owner, *address], env=system.env, check=False).returncode == 1:
         time.sleep(0.2)
-    files = ["-f", system.folder.parent / "slow-query.sql", "-f", system.folder / "schema.sql"]
-    subprocess.run(["psql", *address, "-U", owner, "-v", "ON_ERROR_STOP=1", *files, "postgres"], check=True, **options)
+    if system.application:
+        system.sql(instance, f"CREATE DATABASE {instance.service.env['POSTGRES_DB']}", "postgres")
+    else:
+        files = system.folder.parent / "slow-query.sql", system.folder / "schema.sql"
+        system.sql(instance, "".join(file.read_text() for file in files), "postgres")
 
 
 def redis(system, instance):
@@ -77,16 +78,21 @@ def prometheus(system, port):
     """Scrapes the applications, with the labels that service discovery would add."""
     targets = []
     for instance in system.instances:
-        if (service := instance.service).command:
+        service = instance.service
+        if service.name in system.spec.get("scrape", []) if system.application else service.command:
             labels = {"job": service.name, "instance": f"{instance.address}:{service.port}"}
             if system.is_kubernetes:
                 labels |= {"namespace": system.folder.name, "pod": instance.name, "container": service.name}
             targets.append({"targets": [f"127.0.0.1:{instance.port}"], "labels": labels})
+    if system.application:
+        exporter = cadvisor.Exporter(system, system.new_port())
+        labels = {"job": "cadvisor", "instance": "cadvisor:8080"}
+        targets.append({"targets": [f"127.0.0.1:{exporter.server_port}"], "labels": labels})
     jobs = [{"job_name": "applications", "scrape_interval": "5s", "static_configs": targets}]
     (system.run / "prometheus.yml").write_text(json.dumps({"scrape_configs": jobs}))
     system.spawn("prometheus", ["prometheus", f"--web.listen-address=127.0.0.1:{port}"], port)
 
 
 # In the order in which they start. The applications start between the two groups.
-STORES = {"postgres": postgres, "redis": redis, "rabbitmq": rabbitmq}
+STORES = {"postgres": postgres, "postgis/postgis": postgres, "redis": redis, "rabbitmq": rabbitmq}
 PROXIES = {"nginx": nginx, "haproxy": haproxy}
