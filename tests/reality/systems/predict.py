@@ -7,6 +7,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import third_party
+
 REPLICATIONS = 10
 MAIN = "all recordings"
 
@@ -86,6 +88,7 @@ def write(gameday, folder, is_first):
     gameday = Path(gameday).resolve() if Path(gameday).is_file() else gameday
     spec = json.loads((folder / "system.json").read_text())
     variants = {MAIN: spec["recordings"]} | spec.get("variants", {})
-    predictions = {name: prediction(gameday, folder, spec, files) for name, files in variants.items()}
+    predict = third_party.prediction if spec.get("third_party") else prediction
+    predictions = {name: predict(gameday, folder, spec, files) for name, files in variants.items()}
     path.write_text(json.dumps(predictions, indent=2) + "\n")
     print(f"Wrote {path}")

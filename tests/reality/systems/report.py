@@ -2,6 +2,7 @@
 
 import json
 
+import third_party
 from predict import MAIN
 
 PREDICTIONS = {"first-try.json": "first try", "predicted.json": "current"}
@@ -69,6 +70,8 @@ def section(folder):
     }
     use = " It was used in development." if spec.get("development") else ""
     parts = [f"### {folder.name}", f"{spec['description']}.{use}"]
+    if spec.get("third_party"):
+        return "\n\n".join(parts + third_party.section(spec, measured, predictions))
     parts.append(table(REQUESTS, spec["periods"], measured, predictions, lambda results: results))
     if "consumer" in spec:
         parts.append(table(QUEUE, spec["periods"], measured, predictions, lambda results: results.get("queue", {})))

@@ -107,6 +107,9 @@ fn baseline_recordings_predict_the_measured_incidents() {
         let has_bad_days = |measured: &Value| measured.as_object().unwrap().len() > 1;
         let Some(measured) = read(folder.join("measured.json")).filter(has_bad_days) else { continue };
         let system = read(folder.join("system.json")).unwrap();
+        if system["third_party"] == true {
+            continue;
+        }
         let variants = system["variants"].as_object().into_iter().flatten();
         let variants = variants.map(|(name, recordings)| (format!("{name}: "), recordings));
         let mut found = BTreeMap::new();
