@@ -89,7 +89,7 @@ impl Memory {
 
     /// The maximum number of requests that fit in memory, if `taken` bytes are otherwise occupied.
     pub(crate) fn requests_max(&self, taken: u64) -> u32 {
-        let room = self.limit.count().saturating_sub(self.base.count()).saturating_sub(taken);
+        let Some(room) = self.limit.count().checked_sub(self.base.count().saturating_add(taken)) else { return 0 };
         room.checked_div(self.per_request.count()).map_or(u32::MAX, |most| u32::try_from(most).unwrap_or(u32::MAX))
     }
 }
