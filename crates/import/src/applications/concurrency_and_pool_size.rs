@@ -20,12 +20,13 @@ pub(super) fn capacity(settings: &mut Settings) -> Capacity {
     }
     let threads = settings.text("threads", &|value| count(value).is_some_and(|count| count > 0));
     let threads = threads.map(|threads| threads.map(|text| count(&text)));
-    // Do not import gunicorn's timeout for a threaded worker. Such a worker keeps sending heartbeats to the master
+    // gunicorn's timeout is off for a threaded worker. Such a worker keeps sending heartbeats to the master
     // process however long a request takes, so the timeout does not limit requests.
     let has_threads = threads.as_ref().is_some_and(|threads| threads.value != Some(1))
         || class.as_ref().is_some_and(|class| class.value.contains("thread"));
     let has_timeout = !(has_threads && settings.product.has("timeout_needs_one_thread"));
-    let timeout = has_timeout.then(|| settings.text("timeout", &|value| units::seconds(value).is_some())).flatten();
+    let timeout =
+        seconds(settings, "timeout").map(|timeout| timeout.map(|value| if has_timeout { value } else { 0.0 }));
     Capacity {
         processes: processes(settings),
         threads,
@@ -36,8 +37,14 @@ pub(super) fn capacity(settings: &mut Settings) -> Capacity {
         accepted: settings.count("accepted"),
         backlog: settings.count("backlog"),
         connections: settings.count("connections"),
-        timeout_seconds: timeout.map(|timeout| timeout.map(|text| units::seconds(&text).unwrap_or(0.0))),
+        timeout_seconds: timeout,
+        idle_timeout_seconds: seconds(settings, "idle_timeout").filter(|idle| idle.value > 0.0),
     }
+}
+
+fn seconds(settings: &mut Settings, key: &str) -> Option<Sourced<f64>> {
+    let text = settings.text(key, &|value| units::seconds(value).is_some())?;
+    Some(text.map(|text| units::seconds(&text).unwrap_or(0.0)))
 }
 
 fn processes(settings: &mut Settings) -> Option<Sourced<u32>> {

@@ -114,6 +114,8 @@ pub(crate) struct Ledger {
     omissions: Vec<Omission>,
     /// The settings that were explicitly accepted (`None`) or omitted (with the reason) after they were read.
     decided: BTreeMap<Location, Option<String>>,
+    /// The settings among `decided` that are mistakes.
+    rejected: std::collections::BTreeSet<Location>,
     classes: Classes,
 }
 
@@ -166,6 +168,12 @@ impl Ledger {
         }
     }
 
+    /// Omits a setting as [`Ledger::omit`] does, because it is a mistake.
+    pub(crate) fn reject(&mut self, origin: &Origin, reason: &str) {
+        self.omit(origin, reason);
+        self.rejected.extend(origin.location().cloned());
+    }
+
     /// Returns the final list of omissions: misconfigurations first and then the rest, each sorted by file and line.
     pub(crate) fn close(&self, citations: &Citations<'_>) -> Vec<Omission> {
         let mut classes = self.classes.clone();
@@ -174,7 +182,10 @@ impl Ledger {
             let decided = self.decided.get(&setting.location);
             let reason = citations.omitted.get(&setting.location).copied().or(decided.and_then(Option::as_deref));
             match reason {
-                Some(reason) => all.extend(classes.apply(setting.clone().reason(reason))),
+                Some(reason) => {
+                    let is_mistake = self.rejected.contains(&setting.location);
+                    all.extend(classes.apply(Omission { is_mistake, ..setting.clone().reason(reason) }));
+                }
                 None if decided.is_some() || citations.modelled.contains(&setting.location) => {}
                 None => all.extend(classes.apply(setting.clone())),
             }

@@ -92,7 +92,7 @@ pub(super) fn read(
         for setting in request.iter().chain(&limit) {
             if bounds.min.is_some_and(|min| setting.value < min) || bounds.max.is_some_and(|max| setting.value > max) {
                 let reason = "it is outside the LimitRange, so Kubernetes creates no pod; the scenario runs it";
-                reading.system.ledger.omit(&setting.origin, reason);
+                reading.system.ledger.reject(&setting.origin, reason);
             }
         }
         for setting in request.iter_mut().chain(&mut limit).filter(|setting| setting.value > AMOUNTS_MAX[index]) {
@@ -116,7 +116,7 @@ fn cap(request: &mut Option<Sourced<f64>>, limit: Option<&Sourced<f64>>, system:
         && limit.value > 0.0
     {
         let reason = "it exceeds the limit, so Kubernetes creates no pod; the scenario requests the limit";
-        system.ledger.omit(&request.origin, reason);
+        system.ledger.reject(&request.origin, reason);
         request.value = limit.value;
     }
 }

@@ -16,6 +16,7 @@ impl System {
         let name = &workload.name;
         let mut all = self.proxy_replicas(name).unwrap_or_else(|| vec![self.replicas_entry(workload, &mut comments)]);
         all.extend(self.proxy_capacity(name).unwrap_or_else(|| concurrency_settings::capacity(workload)));
+        all.extend(self.idle_timeout(workload));
         all.extend(memory(workload));
         all.push(self.pod(workload, &mut comments));
         all.extend(probes::for_service(workload, self.has_health_endpoint(workload)));

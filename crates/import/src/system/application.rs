@@ -96,6 +96,8 @@ pub(crate) struct Capacity {
     pub(crate) connections: Option<Sourced<u32>>,
     /// The time after which the server aborts a request.
     pub(crate) timeout_seconds: Option<Sourced<f64>>,
+    /// The time after which the server closes an idle connection.
+    pub(crate) idle_timeout_seconds: Option<Sourced<f64>>,
 }
 
 /// The database connection pool of each process.

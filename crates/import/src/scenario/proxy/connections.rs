@@ -33,6 +33,16 @@ impl<'a> Caller<'a> {
 
 /// Builds the proxy's `upstreams` field, which has the connection settings for each service that it calls.
 pub(super) fn upstreams(proxy: &Proxy) -> Vec<Entry> {
+    callers(proxy).into_iter().map(|(service, callers)| upstream(proxy, service, &callers)).collect()
+}
+
+/// Whether the proxy keeps idle connections to `service`.
+pub(super) fn keeps_connections(proxy: &Proxy, service: &str) -> bool {
+    callers(proxy).get(service).is_some_and(|callers| callers.iter().any(|caller| caller.cache().is_some()))
+}
+
+/// The routes to each service.
+fn callers(proxy: &Proxy) -> BTreeMap<&str, Vec<Caller<'_>>> {
     let mut callers: BTreeMap<&str, Vec<Caller<'_>>> = BTreeMap::new();
     for endpoint in proxy.endpoints.iter().filter(|endpoint| endpoint.failure.is_none()) {
         let usual = endpoint.subrequests.len() + endpoint.forwards.len();
@@ -46,7 +56,7 @@ pub(super) fn upstreams(proxy: &Proxy) -> Vec<Entry> {
             }
         }
     }
-    callers.into_iter().map(|(service, callers)| upstream(proxy, service, &callers)).collect()
+    callers
 }
 
 fn upstream(proxy: &Proxy, service: &str, callers: &[Caller<'_>]) -> Entry {

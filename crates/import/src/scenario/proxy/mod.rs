@@ -9,7 +9,7 @@ mod retries;
 
 use self::calls::Writer;
 use super::data_stores::Stores;
-use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
+use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, setting, text};
 use crate::system::{Failure, Method, Product, Proxy, ProxyEndpoint, System, Workload};
 use crate::value_origin::{Origin, Sourced};
 
@@ -51,6 +51,13 @@ impl System {
         let hashes = |method| matches!(method, Method::IpHash | Method::Hash | Method::ConsistentHash);
         proxy.endpoints.iter().any(has_keys)
             || proxy.forwards().any(|forward| hashes(proxy.pools[forward.pool].method.value))
+    }
+
+    /// The `server` field of an application that closes the idle connections of a proxy.
+    pub(super) fn idle_timeout(&self, workload: &Workload) -> Option<Entry> {
+        let idle = workload.application.capacity.idle_timeout_seconds.as_ref()?;
+        let is_kept = self.proxies.iter().any(|(_, proxy)| connections::keeps_connections(proxy, &workload.name));
+        is_kept.then(|| field("server", fields("", vec![setting("idle_timeout", idle, super::span)])))
     }
 
     /// The fields `workers`, `server` and `statuses` of a workload that runs a proxy.

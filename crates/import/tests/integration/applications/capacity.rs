@@ -96,7 +96,7 @@ fn the_backlog_and_the_connection_limit_bound_the_queue() {
 #[test]
 fn crashing_the_only_pod_fails_requests_while_it_starts() {
     let imported = import(&[("api.yaml", &deployment("api", 1, "image: 'example/api:1'"))]);
-    assert_eq!(shown(&imported, "services.api.pod.startup"), "\"5s\"?");
+    assert_eq!(shown(&imported, "services.api.pod.startup"), r#"Uniform(low: "4s500ms", high: "5s500ms")?"#);
     assert_eq!(failed(&imported.run(&[])), 0.0);
     assert!(failed(&imported.run(&[&crash("api", 0)])) > 30.0);
 }
@@ -105,17 +105,26 @@ fn crashing_the_only_pod_fails_requests_while_it_starts() {
 fn guessed_startup_time_is_shorter_than_the_probe_deadline() {
     let java = "image: shop, command: [java, -jar, shop.jar]";
     let probes = [
-        ("livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 3}", "\"4s800ms\"?"),
-        ("livenessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 2, failureThreshold: 1}", "\"1s600ms\"?"),
-        (
-            "livenessProbe: {tcpSocket: {port: 80}}, startupProbe: {tcpSocket: {port: 80}, failureThreshold: 9}",
-            "\"30s\"?",
-        ),
+        ("livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 3}", "5s280ms"),
+        ("livenessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 2, failureThreshold: 1}", "1s760ms"),
+        ("livenessProbe: {tcpSocket: {port: 80}}, startupProbe: {tcpSocket: {port: 80}, failureThreshold: 9}", "33s"),
     ];
-    for (probes, startup) in probes {
+    for (probes, longest) in probes {
         let imported = import(&[("api.yaml", &deployment("api", 1, &format!("{java}, {probes}")))]);
-        assert_eq!(shown(&imported, "services.api.pod.startup"), startup);
+        assert!(shown(&imported, "services.api.pod.startup").ends_with(&format!("high: {longest:?})?")), "{probes}");
         let results = imported.run(&["duration=90s", "warm_up=60s", &crash("api", 0)]);
         assert_eq!(failed(&results), 0.0, "{probes}");
     }
+}
+
+#[test]
+fn the_timeouts_of_a_threaded_gunicorn_leave_no_gap() {
+    let app = "app: {image: shop, command: gunicorn -b :8000 --threads 8 --timeout 60 --keep-alive 2 app}";
+    let proxy = "edge: {image: 'nginx:1.31', ports: [80], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
+    let nginx = "events {} http { upstream app { server app:8000; keepalive 8; } \
+                 server { location / { proxy_pass http://app; } } }";
+    let imported = import(&[("compose.yaml", &compose_text(&[app, proxy])), ("nginx.conf", nginx)]);
+    assert_eq!(shown(&imported, "services.app.server.idle_timeout"), r#""2s""#);
+    assert!(imported.load(&[]).scenario.not_modelled.is_empty(), "{}", imported.text);
+    assert_eq!(compose(&[&app.replace("app}", "app, ports: [80]}")]).load(&[]).scenario.not_modelled.len(), 1);
 }

@@ -35,7 +35,8 @@ spec:
 }
 
 fn run(imported: &Imported, overrides: &[&str]) -> Results {
-    imported.run(&[&["duration=10min"], overrides].concat())
+    // A guessed start-up time would have a range.
+    imported.run(&[&["duration=10min", "services.worker.pod.startup=5s"], overrides].concat())
 }
 
 #[track_caller]

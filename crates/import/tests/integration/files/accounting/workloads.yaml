@@ -41,7 +41,7 @@ spec:
       containers:
         - name: api
           image: example/api
-          args: [gunicorn, --workers, "<<2|3>>", --threads, "<<4|8>>", --timeout, "<<20|40>>", app]
+          args: [gunicorn, --workers, "<<2|3>>", --threads, "<<4|8>>", --timeout, "20", app]
           ports: [{ containerPort: 8080<<|, hostPort: 8080>> }]
           env:
             - { name: DATABASE_URL, value: "postgres://db/shop" }
