@@ -44,22 +44,23 @@ pub(crate) fn of(scenario: &Scenario, inputs: &Inputs, source: &Source) -> Index
         let written = tree.all("services").iter().filter(move |own| own.at(&field).is_some_and(Item::has_guess));
         written.filter_map(|own| scenario.services.get_key_value(&own.name))
     };
-    let mut by_guess: BTreeMap<SimDuration, Vec<String>> = BTreeMap::new();
+    let mut by_range: BTreeMap<[SimDuration; 2], Vec<String>> = BTreeMap::new();
     for (name, service) in guessed(["pod", "startup"]) {
         let mean = service.pod.startup.as_ref().and_then(|own| own.mean(&inputs.recordings)).unwrap_or(0.0);
-        by_guess.entry(SimDuration::from_secs(mean.round().max(1.0) as u64)).or_default().push(name.clone());
+        let (low, high) = startup_range(mean);
+        let ends = [low, high.min(startup_limit(service)).max(mean)];
+        let ends = ends.map(|seconds| SimDuration::from_millis(100 * (10.0 * seconds).round() as u64));
+        by_range.entry(ends).or_default().push(name.clone());
     }
     let unknown = |range, basis: &str, measure: &str| Unknown {
         range,
         basis: Some(basis.to_owned()),
         measure: Some(format!("{measure}, and remove its `// guess`")),
     };
-    let mut all = IndexMap::from_iter(by_guess.into_iter().map(|(guess, of)| {
-        let (low, high) = startup_range(guess.as_secs_f64());
-        let [low, high] = [low, high].map(SimDuration::from_secs_f64);
+    let mut all = IndexMap::from_iter(by_range.into_iter().map(|([low, high], of)| {
         let basis = "a start-up varies threefold around what is typical, and pulling an image takes up to 30 s";
         let measure = "set `pod.startup` to the time that a new replica takes to listen";
-        (format!("guessed-startup-{guess}"), unknown(UnknownRange::StartupTime { of, low, high }, basis, measure))
+        (format!("guessed-startup-{low}-{high}"), unknown(UnknownRange::StartupTime { of, low, high }, basis, measure))
     }));
     let of = Vec::from_iter(guessed(["memory", "base"]).map(|(name, _)| name.clone()));
     if !of.is_empty() && adds_memory(scenario) {

@@ -4,7 +4,6 @@ use gameday_syntax::tree::Item;
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
 
-use crate::guessed_unknowns::startup_limit;
 use crate::inputs::Inputs;
 use crate::layout::each_call;
 use crate::schema::unknowns::UNKNOWNS;
@@ -107,9 +106,8 @@ impl UnknownRange {
             UnknownRange::CpuTime { of, .. } => scale_times(scenario, Some(of), number()?, false)?,
             UnknownRange::ConnectionSetup { from, to, .. } => add_handshakes(scenario, (from, to), number()? as usize),
             UnknownRange::StartupTime { of, .. } => {
-                let seconds = value.parse::<SimDuration>().map_err(|error| error.to_string())?.as_secs_f64();
+                let mean = value.parse::<SimDuration>().map_err(|error| error.to_string())?;
                 for (_, service) in scenario.services.iter_mut().filter(|(name, _)| of.contains(name)) {
-                    let mean = SimDuration::from_secs_f64(seconds.min(startup_limit(service)));
                     let (low, high) = (mean.scale(1.0 - JITTER), mean.scale(1.0 + JITTER));
                     let jittered = Distribution::Uniform { low, high };
                     service.pod.startup = Some(if low < high { jittered } else { Distribution::Constant(mean) });

@@ -168,8 +168,8 @@ fn a_connection_for_each_request_adds_its_round_trips_once() {
         name: "connections",
         duration: "1min",
         services: {
-            "web": (endpoints: { "get": [Work("1ms"), Call(to: "db"), Call(to: "db")] }),
-            "db": (endpoints: { "query": [Work("1ms")] }),
+            "web": (workers: None, endpoints: { "get": [Work("1ms"), Call(to: "db/query"), Call(to: "db/query")] }),
+            "db": (workers: None, endpoints: { "query": [Work("1ms")] }),
         },
         workloads: { "users": (to: "web", rate: "20/s") },
         faults: [(what: Latency(delay: "20ms"), from: (service: "web"), target: (service: "db"), when: At("0s"))],
@@ -179,5 +179,5 @@ fn a_connection_for_each_request_adds_its_round_trips_once() {
     let output = Scratch::new("unknowns-connections", "s.ron", scenario).expect(0, "run s.ron --no-report");
     let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(output.contains("connects to db is at most 3, and it may be 5"), "{output}");
-    assert!(output.contains("across the unknowns: errors 0% to 0%, p50 43.0 ms to 148 ms"), "{output}");
+    assert!(output.contains("across the unknowns: errors 0% to 0%, p50 43.0 ms to 143 ms"), "{output}");
 }

@@ -204,7 +204,11 @@ pub(super) fn widen(assessment: &mut Assessment, replications: &[&Evidence]) {
             check.margin = Some(check.margin.filter(|margin| margin * side > 0.0).unwrap_or(side));
             check.is_certain &= others.iter().flatten().any(|own| own.is_certain) || others.contains(&None);
             check.check.verdict = Verdict::Inconclusive;
-            "the result changes within the range of an unknown".clone_into(&mut check.check.reason);
+            let undecided = others.iter().flatten().find(|own| own.check.verdict == Verdict::Inconclusive);
+            check.check.reason = match undecided.filter(|_| !check.is_certain) {
+                Some(own) => format!("at an end of the unknowns, {}", own.check.reason),
+                None => "the result changes within the range of an unknown".to_owned(),
+            };
         }
     }
     for condition in assessment.conditions.iter_mut().filter(|own| own.verdict == Verdict::Fail) {

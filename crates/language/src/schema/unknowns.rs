@@ -91,7 +91,7 @@ pub enum UnknownRange {
         /// The most round trips.
         high: u32,
     },
-    /// The start-up time of some services, with a jitter of 10%. It stays within what their probes allow.
+    /// The start-up time of some services, with a jitter of 10%.
     StartupTime {
         /// The services.
         of: Vec<String>,
