@@ -284,8 +284,8 @@ fn guesses(Guesses { count, varied, decisive, .. }: &Guesses, is_sizing: bool) -
         _ => format!(" These can {effect}:"),
     };
     let describe = |guess: &GuessEffect| {
-        let change = if guess.is_doubled { "large" } else { "small" };
-        let change = format!("{} times as {change}", f64::from(guess.factor_percent) / 100.0);
+        let change = if guess.is_doubled { "multiplied" } else { "divided" };
+        let change = format!("{change} by {}", f64::from(guess.factor_percent) / 100.0);
         format!("line {}, {} if {change}: {}", guess.line, if guess.is_worse { "worse" } else { "better" }, guess.text)
     };
     let summary = format!("{varied} of {count} were varied from a tenth to ten times.{outcome}");

@@ -64,6 +64,8 @@ cases! { assert_flagged:
     a_short_timeout: "timeout: 2s" => "timeout: 100ms",
     no_timeout: "    timeout: 2s\n" => "",
     no_retries: "attempts: 2" => "attempts: 0",
+    little_memory: "256Mi}\n          limits:\n            cpu: 1\n            memory: 512Mi" =>
+        "32Mi}\n          limits:\n            cpu: 1\n            memory: 32Mi",
 }
 
 cases! { assert_passes:

@@ -60,3 +60,15 @@ fn a_guess_does_not_excuse_another_change_in_the_same_review() {
     let new = WEB.replace("timeoutSeconds: 2", "timeoutSeconds: 10").replace("seconds: 10}}}", "seconds: 0}}}");
     assert_eq!(review(&scratch(), WEB, &new, "").0, 4);
 }
+
+#[test]
+fn a_shorter_allowance_for_the_start_up_depends_on_its_time() {
+    let patient = edited(WEB, "initialDelaySeconds: 60", "initialDelaySeconds: 180");
+    assert_inconclusive(&patient, WEB, "is safe if it starts within 64 s");
+}
+
+#[test]
+fn a_limit_below_the_request_is_an_error() {
+    let (code, found) = review(&scratch(), WEB, &edited(WEB, "4Gi", "900Mi"), "");
+    assert!(code == 4 && found["mistakes"].to_string().contains("exceeds the limit"), "{found:#}");
+}

@@ -53,6 +53,20 @@ impl Guess {
         }
     }
 
+    /// What to put in the assumptions to settle the guess, if anything can.
+    pub(super) fn setting(name: &str) -> Option<&'static str> {
+        let settings = [
+            (Guess::Rates, "the workload's `rate`"),
+            (Guess::ServiceTimes, "the steps of the `endpoints`"),
+            (Guess::Waits, "the steps of the `endpoints`"),
+            (Guess::ProbeTimes, "the steps of the endpoint `health`"),
+            (Guess::Startups, "`pod.startup`"),
+            (Guess::Workers, "`workers` and `cores`"),
+            (Guess::Memory, "`memory.base`"),
+        ];
+        settings.into_iter().find(|(guess, _)| guess.name() == name).map(|(_, setting)| setting)
+    }
+
     /// A value with its unit.
     pub(super) fn describe(self, value: f64) -> String {
         match self {
@@ -86,13 +100,11 @@ impl Range {
         all.extend(timeouts.max().map(|timeout| added(Guess::ProbeTimes, timeout)));
         let is_guessed = |name: &String| tree.at(&["services", name, "pod", "startup"]).is_some_and(Item::has_guess);
         let startups = old.services.iter().filter(|(name, _)| is_guessed(name));
-        let startups = startups.filter_map(|(_, own)| own.pod.startup.as_ref()?.mean(&loaded.inputs.recordings));
-        let startups = Vec::from_iter(startups.map(|seconds| seconds.max(1.0)));
-        if let Some((shortest, longest)) =
-            startups.iter().copied().reduce(f64::min).zip(startups.iter().copied().reduce(f64::max))
-        {
-            all.push(range(Guess::Startups, shortest, startup_range(longest).1));
-            all.push(range(Guess::Startups, longest, startup_range(shortest).0));
+        let startups = Vec::from_iter(startups.filter_map(|(_, own)| startup_ends(own)));
+        let least = |at: usize| startups.iter().map(|own| own[at]).reduce(f64::min);
+        let most = |at: usize| startups.iter().map(|own| own[at]).reduce(f64::max);
+        for (from, to) in least(1).zip(most(2)).into_iter().chain(most(1).zip(least(0))) {
+            all.push(range(Guess::Startups, from, to));
         }
         all.push(added(Guess::Waits, old.expect.iter().filter_map(|own| own.within).min().unwrap_or(LIMIT_DEFAULT)));
         for (guess, ends) in
@@ -138,7 +150,7 @@ impl Range {
         for service in tree.at_mut(&["services"]).into_iter().flat_map(Item::members_in_place) {
             let [Some(old), new] = sides.map(|side| side.services.get(&service.name)) else { continue };
             match self.guess {
-                Guess::Startups => self.set_startup(service, old, value),
+                Guess::Startups => self.set_startup(service, startup_ends(old), value),
                 Guess::Waits => add_wait(service, value, &|name, steps| {
                     let is_guessed_time = |step: &Item| ["Work", "Sleep"].contains(&step.head()) && step.has_guess();
                     !is_probed(old, name) && steps.members().iter().any(is_guessed_time)
@@ -154,17 +166,19 @@ impl Range {
         Candidate::new("", tree.file(), folder).ok()
     }
 
-    /// Moves a guessed start-up time towards `seconds`, as far as the probes of the `old` version allow.
-    fn set_startup(&self, service: &mut Item, old: &Service, seconds: f64) {
-        let guess = old.pod.startup.as_ref().and_then(|own| own.mean(&Default::default()));
-        let (Some(startup), Some(guess)) = (service.at_mut(&["pod", "startup"]), guess.filter(|own| *own > 0.0)) else {
-            return;
-        };
-        let (low, high) = startup_range(guess);
-        let (low, high) =
-            if self.is_rising() { (guess, high.min(startup_limit(old)).max(guess)) } else { (low, guess) };
-        *startup = changed(startup, &|own| own.scaled(seconds.clamp(low, high) / guess));
+    /// Moves a guessed start-up time towards `seconds`, within its `ends`.
+    fn set_startup(&self, service: &mut Item, ends: Option<[f64; 3]>, seconds: f64) {
+        let (Some(startup), Some([low, guess, high])) = (service.at_mut(&["pod", "startup"]), ends) else { return };
+        let seconds = if self.is_rising() { seconds.clamp(guess, high) } else { seconds.clamp(low, guess) };
+        *startup = changed(startup, &|own| own.scaled(seconds / guess));
     }
+}
+
+/// The shortest, the guessed and the longest start-up time that the `old` version of a service allows, in seconds.
+fn startup_ends(old: &Service) -> Option<[f64; 3]> {
+    let guess = old.pod.startup.as_ref()?.mean(&Default::default()).filter(|seconds| *seconds > 0.0)?;
+    let (low, high) = startup_range(guess);
+    Some([low, guess, high.min(startup_limit(old)).max(guess)])
 }
 
 fn two_digits(value: f64) -> f64 {

@@ -216,7 +216,9 @@ impl Proposal {
         for error in head.loaded.as_ref().err().iter().flat_map(|errors| errors.0.first()) {
             let path = error.path.as_deref().unwrap_or_default();
             let message = match path.strip_prefix("services.").and_then(|rest| rest.strip_suffix(".memory.limit")) {
-                Some(name) => format!("the memory limit of {name} is below its usage"),
+                Some(name) => {
+                    format!("the memory limit of {name} is below its usage, or a fraction of its old request")
+                }
                 None => format!(
                     "the new version cannot run with the load and the guesses of the old one: {path}: {}",
                     error.message
@@ -263,11 +265,13 @@ fn break_even(guess: &DecisiveGuess, changes: &[ReviewedChange]) -> String {
     let DecisiveGuess { guess: name, holds_at, changes_at, .. } = guess;
     let limit = format!("the {name} at {holds_at} or {}", if guess.is_doubled { "less" } else { "more" });
     let advice =
-        if *name == guess_ranges::Guess::CrashTime.name() { "" } else { " Give the real value with --assume." };
+        guess_ranges::Guess::setting(name).map(|own| format!(" Give {own} with --assume.")).unwrap_or_default();
     match (&guess.worse, guess.change) {
         (Some(DrillName { drill, subject }), _) => {
             let subject = subject.as_ref().map(|subject| format!(" ({subject})")).unwrap_or_default();
-            format!("The change is safe with {limit}. At {changes_at}, the drill {drill}{subject} is worse.{advice}")
+            format!(
+                "The change is safe with {limit}. At {changes_at}, the drill \"{drill}\"{subject} is worse.{advice}"
+            )
         }
         (None, change) => {
             let place = change.map_or("The change".to_owned(), |at| changes[at].change.position.to_string());

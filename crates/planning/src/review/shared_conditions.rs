@@ -230,7 +230,8 @@ impl<'a> Conditions<'a> {
             let request = size(old, ["pod", "memory"]).or(size(old, ["memory", "limit"]));
             let new_limit = self.head.at(&["services", &old.name]).and_then(|new| size(new, ["memory", "limit"]));
             let used = size(old, ["memory", "base"]).or(request.map(part));
-            let used = used.map(|used| new_limit.filter(|limit| *limit < used).map_or(used, part));
+            // A lower limit is a regression only if it is below the whole range of the guess.
+            let used = used.map(|used| new_limit.filter(|limit| (used / 4..used).contains(limit)).map_or(used, part));
             set(["memory", "base"], used.map(|size| Item::string(&Bytes::new(size).to_string()).guessed()));
         }
     }

@@ -1,9 +1,10 @@
-//! Finds new rate, connection or memory limits that the real system could reach but the simulated one does not. They
+//! Finds new rate, connection, memory or start-up limits that the real system could reach but the simulated one does not. They
 //! make a review inconclusive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_syntax::tree::Item;
+use language::guessed_unknowns::startup_limit;
 use language::layout::each_call;
 use language::schema::{Scenario, Service, Step, split_reference, walk};
 use language::text;
@@ -34,6 +35,14 @@ pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
         }
     }
     for (name, service) in &new.services {
+        let limit = startup_limit(service);
+        let is_shorter = old.services.get(name).map(startup_limit).is_some_and(|own| limit < own && own < f64::MAX);
+        if is_shorter && written.at(&["services", name, "pod", "startup"]).is_some_and(Item::has_guess) {
+            doubts.push(format!(
+                "The probes of {name} now allow less time. The change is safe if it starts within {limit:.0} s; give \
+                 `pod.startup` with --assume."
+            ));
+        }
         let before = old.services.get(name).map(|own| own.memory.as_ref().map(|memory| memory.limit));
         let is_lower = |limit: &Bytes| before.is_some_and(|before| before.is_none_or(|before| *limit < before));
         if let Some(limit) = service.memory.as_ref().map(|memory| memory.limit).filter(is_lower)
