@@ -3,7 +3,10 @@
 //! Inside the requests, it would make them slower than they were measured to be. On a host that is the only limit on
 //! CPU time, it can run elsewhere: each request hands it to a service of its own, which shares the host's cores.
 
+use std::collections::BTreeMap;
+
 use gameday_syntax::tree::Item;
+use language::schema::split_reference;
 use language::text::Source;
 use language::unknown_values::HOST;
 
@@ -27,35 +30,69 @@ pub(crate) fn applies(base: &Base<'_>, service: usize) -> bool {
 
 /// Adds the service, and a call to it in each endpoint that clients call.
 pub(crate) fn add(scenario: &mut Item, model: &Model) {
-    let rate: f64 = model.workloads.iter().filter_map(|own| own.observed.rate).sum();
-    let seconds = model.services.iter().map(|own| own.background_cores).sum::<f64>() / rate;
-    if !(NEGLIGIBLE_S..f64::MAX).contains(&seconds) {
+    let mut endpoints = Vec::new();
+    for (index, seconds) in costs(model).into_iter().filter(|(_, seconds)| *seconds >= NEGLIGIBLE_S) {
+        let endpoint = &model.endpoints[index];
+        let service = &model.services[endpoint.service].name;
+        let Some(steps) = scenario.at_mut(&["services", service, "endpoints", &endpoint.name]) else { continue };
+        let name = format!("{service}-{}", endpoint.name);
+        let to = Item::string(&format!("{SERVICE}/{name}")).named("to");
+        steps.members_mut().insert(0, Item::group("Mirror", '(', vec![to]));
+        let work = Item::new(format!("Work(\"{}\")", duration(seconds)));
+        let steps = vec![
+            Item::new(r#"Sleep(Uniform(low: "0s", high: "1s"))"#),
+            work.measured("the CPU usage beyond the time that requests spend in their services"),
+        ];
+        endpoints.push(Item::group("", '[', steps).named(Item::string(&name).head()));
+    }
+    if endpoints.is_empty() {
         return;
     }
-    let entries = model.workloads.iter().flat_map(|own| &own.mix).map(|(index, _)| &model.endpoints[*index]);
-    for endpoint in entries {
-        let path = ["services", &model.services[endpoint.service].name, "endpoints", &endpoint.name];
-        if let Some(steps) = scenario.at_mut(&path).filter(|steps| !steps.members().iter().any(is_call)) {
-            steps.members_mut().insert(0, Item::new(call()));
-        }
-    }
-    let work = Item::new(format!("Work(\"{}\")", duration(seconds)));
-    let steps = vec![
-        Item::new(r#"Sleep(Uniform(low: "0s", high: "1s"))"#),
-        work.measured("the CPU usage beyond the time that requests spend in their services"),
-    ];
-    let endpoints = Item::group("", '{', vec![Item::group("", '[', steps).named("\"work\"")]).named("endpoints");
-    let mut service = Item::group("", '(', vec![Item::new("None").named("workers"), endpoints]);
+    let fields = vec![Item::new("None").named("workers"), Item::group("", '{', endpoints).named("endpoints")];
+    let mut service = Item::group("", '(', fields);
     service.comments_mut().push("// Work that requests cause but do not wait for, such as exporting spans.".to_owned());
     scenario.entry("services", "{}").push(service.named(&format!("{SERVICE:?}")));
 }
 
-fn call() -> String {
-    format!("Mirror(to: {SERVICE:?})")
+/// The background CPU time of a request to each endpoint that clients call. A service's share follows the calls that it
+/// gets. If the model does not show them, all requests bear it equally.
+fn costs(model: &Model) -> BTreeMap<usize, f64> {
+    let mut rates: BTreeMap<usize, f64> = BTreeMap::new();
+    for workload in model.workloads.iter().filter(|_| model.services.iter().any(|own| own.background_cores > 0.0)) {
+        for (endpoint, share) in &workload.mix {
+            *rates.entry(*endpoint).or_default() += share * workload.observed.rate.unwrap_or(0.0);
+        }
+    }
+    rates.retain(|_, rate| *rate > 0.0);
+    let visits = Vec::from_iter(rates.keys().map(|entry| visits(model, *entry)));
+    let mut costs = vec![0.0; rates.len()];
+    for (index, service) in model.services.iter().enumerate() {
+        let is_seen = visits.iter().any(|own| own[index] > 0.0);
+        let weights = Vec::from_iter(visits.iter().map(|own| if is_seen { own[index] } else { 1.0 }));
+        let total: f64 = weights.iter().zip(rates.values()).map(|(weight, rate)| weight * rate).sum();
+        costs.iter_mut().zip(weights).for_each(|(cost, weight)| *cost += service.background_cores * weight / total);
+    }
+    rates.into_keys().zip(costs).collect()
+}
+
+/// The mean number of requests that each service gets from one request to `entry`.
+fn visits(model: &Model, entry: usize) -> Vec<f64> {
+    let (mut visits, mut level) = (vec![0.0; model.services.len()], BTreeMap::from([(entry, 1.0)]));
+    // The depth is limited, because a consumer can publish to its own queue.
+    for _ in 0..=model.services.len() {
+        for (endpoint, times) in std::mem::take(&mut level) {
+            visits[model.endpoints[endpoint].service] += times;
+            for (callee, calls) in model.callees(endpoint) {
+                *level.entry(callee).or_default() += times * calls;
+            }
+        }
+    }
+    visits
 }
 
 fn is_call(step: &Item) -> bool {
-    step.head() == "Mirror" && step.compact() == call()
+    let to = step.get("to").and_then(Item::as_string).unwrap_or_default();
+    step.head() == "Mirror" && split_reference(&to).0 == SERVICE
 }
 
 /// The scenario without what an earlier calibration added. `None` if it has nothing of that.

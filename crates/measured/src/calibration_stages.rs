@@ -100,11 +100,20 @@ pub(crate) fn load_test(source: &Source, evidence: Evidence<'_>, seconds: f64) -
     let model = infer(&Base::new(source, &scenario).ok()?, evidence, Part::All);
     let observed = model.workloads.iter().map(|own| &own.observed).max_by(|a, b| a.count.total_cmp(&b.count))?;
     let count = observed.rate? * seconds;
+    let (period, mut arrivals) = Recorded::count(evidence.telemetry, &|name| Some(name.to_owned())).traffic?;
+    // The counts per second show whether the load was even, random or in bursts.
+    let mut counts = vec![0.0; seconds.ceil() as usize];
+    arrivals.retain(|own| own.length <= 2.0);
+    for arrival in &arrivals {
+        counts.get_mut((arrival.start - period.start) as usize).into_iter().for_each(|own| *own += arrival.count);
+    }
+    let total = Some(counts.iter().sum::<f64>()).filter(|total| *total > 0.0)?;
+    let second = |(at, own): (usize, &f64)| Interval { start: at as f64, length: 1.0, count: own * count / total };
     // A latency without the wait for a worker says little about an overload.
     let samples = observed.latency.iter().filter(|own| observed.includes_queue && !own.samples.is_empty());
     let quantiles = samples.flat_map(|own| [0.5, 0.95, 0.99].map(|share| (share, quantile(&own.samples, share))));
     Some(LoadTest {
-        arrivals: vec![Interval { start: 0.0, length: seconds, count }],
+        arrivals: counts.iter().enumerate().map(second).collect(),
         failed: count * observed.failed.unwrap_or(0.0),
         quantiles: quantiles.collect(),
         ..LoadTest::default()

@@ -31,7 +31,7 @@ pub(super) fn calibrate(
     args: &ImportArgs,
     console: &Console,
 ) -> anyhow::Result<Exit> {
-    let recordings = &super::higher_load::separate(recordings, source, args)?;
+    let recordings = &super::higher_load::separate(recordings, source, args, console)?;
     let place = args.into.as_ref().map(Path::new).or(args.out.as_deref());
     let folder = place.and_then(Path::parent).unwrap_or(Path::new(""));
     let progress = StepReporter::new(console.is_quiet());

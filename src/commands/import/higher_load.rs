@@ -11,16 +11,24 @@ use sim_core::order::Order;
 use super::calibration;
 use super::window::date;
 use crate::args::ImportArgs;
+use crate::console::Console;
 
 /// Files belong to different recordings if they are this many seconds apart.
 const GAP_S: u64 = 30;
 /// Recordings are fitted together unless one has this many times the rate of another.
 const HIGHER: f64 = 1.5;
+/// The recording that is fitted has at least this many requests, unless none has.
+const REQUESTS_MIN: f64 = 300.0;
 /// The most recordings that are compared, since each needs all files to be read again.
 const RECORDINGS_MAX: usize = 8;
 
 /// Returns the calmest of the recordings in `all`, with the others as its load tests, or else `all`.
-pub(super) fn separate(mut all: Recordings, source: &Source, args: &ImportArgs) -> anyhow::Result<Recordings> {
+pub(super) fn separate(
+    mut all: Recordings,
+    source: &Source,
+    args: &ImportArgs,
+    console: &Console,
+) -> anyhow::Result<Recordings> {
     let periods = merged(all.periods());
     let can_read_again = all.files.iter().all(|own| std::path::Path::new(&own.file).is_file());
     if !(2..=RECORDINGS_MAX).contains(&periods.len()) || !can_read_again {
@@ -40,9 +48,15 @@ pub(super) fn separate(mut all: Recordings, source: &Source, args: &ImportArgs) 
         parts.push((test.count() / test.seconds(), format!("the recording from {}", date(start as f64)), test, part));
     }
     parts.order_by(|a, b| a.0.total_cmp(&b.0));
-    let (calm_rate, _, _, mut calm) = parts.remove(0);
+    let (calm_rate, _, _, mut calm) = {
+        let needed = parts.iter().map(|(_, _, test, _)| test.count()).fold(0.0, f64::max).min(REQUESTS_MIN);
+        parts.remove(parts.iter().position(|(_, _, test, _)| test.count() >= needed).unwrap_or(0))
+    };
     if parts.iter().all(|(rate, ..)| *rate < HIGHER * calm_rate) {
         return Ok(all);
+    }
+    for file in all.files.iter().filter(|file| calm.files.iter().all(|own| own.what != file.what)) {
+        console.warning(&format!("nothing is fitted to {}, because it is not of the calmest period", file.file));
     }
     calm.load_tests().extend(parts.into_iter().map(|(_, name, test, _)| (name, test)));
     calm.load_tests().append(all.load_tests());

@@ -46,7 +46,7 @@ fn cpu_time_that_requests_do_not_wait_for_limits_the_host_without_slowing_them()
     scratch.write("cpu.json", &reply(&[counter("container_cpu_usage_seconds_total", "name=front", 0.18)]));
     scratch.expect(0, "import compose.yaml t.jsonl cpu.json --cores 1 --out s.ron");
     let text = scratch.read("s.ron");
-    assert!(text.contains(r#""background-cpu": ("#) && text.contains(r#"Mirror(to: "background-cpu")"#), "{text}");
+    assert!(text.contains(r#""background-cpu": ("#) && text.contains(r#"Mirror(to: "background-cpu/front-"#), "{text}");
     let output = scratch.run(&["capacity", "s.ron", "--set=duration=1min", "--reps=2", "--format=json"]);
     let found: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!((found["utilisation_bound"]["rate"].as_f64().unwrap() * 0.045 - 1.0).abs() < 0.06, "{found}");

@@ -99,5 +99,14 @@ fn a_higher_load_narrows_the_cores_of_the_host() {
     }
     let (output, text) = import("large.jtl");
     assert!(["3", "4"].iter().any(|low| text.contains(&format!("HostCores(low: {low}, high: 64)"))), "{output}{text}");
+    // Neither cheaper requests nor evenly spaced ones show that the host is large.
+    let even = |index: u32, seconds: f64| {
+        let time = (EPOCH + 1_000) as f64 + f64::from(index) / 23.0;
+        format!("{{\"msec\": {time:.3}, \"request\": \"GET /\", \"status\": 200, \"request_time\": {seconds}}}\n")
+    };
+    for seconds in [0.02, 0.04] {
+        scratch.write("even.log", &String::from_iter((0..2_000).map(|index| even(index, seconds))));
+        assert!(import("even.log").1.contains("HostCores(low: 1,"), "{seconds}");
+    }
     assert!(import("broken.jtl").0.contains("Mismatch"));
 }

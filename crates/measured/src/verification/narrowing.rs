@@ -1,7 +1,8 @@
 //! Removes from the ranges of a calibrated scenario the values that a test at a higher load rules out.
 //!
 //! A favourable value goes if the test was worse than predicted with it, whatever the other unknowns are. Removing an
-//! unfavourable value can turn a run into a pass, so that takes a prediction which is far worse than the test.
+//! unfavourable value can turn a run into a pass, so that takes a prediction which is far worse than the test, and a
+//! test whose requests seem to be those of the calm recording.
 
 use std::path::Path;
 
@@ -11,8 +12,12 @@ use language::text::{Diagnostics, Source, key};
 use telemetry::load_tests::LoadTest;
 
 use super::{ComparedMetric, FAR, LATENCY_ERRORS_MAX, LATENCY_FLOOR_MS, REQUESTS_MIN, Verifier, replay};
+use crate::duration_statistics::quantile;
 use crate::formatting::significant;
 use crate::inferred_model::Model;
+
+/// A test whose median latency is below this fraction of the calm one has cheaper requests.
+const CHEAPER: f64 = 0.8;
 
 /// Narrows the unknowns of `source`, which is the scenario of `model`, with the test in the file `name`.
 pub(crate) fn narrow(
@@ -34,10 +39,14 @@ pub(crate) fn narrow(
     if let Some((_, seconds)) = test.quantiles.last().filter(|_| is_patient && errors(test) > LATENCY_ERRORS_MAX) {
         overrides.push(format!("workloads.{}.policies=[Timeout(\"{:.0}ms\")]", key(&workload), (1e3 * seconds).ceil()));
     }
-    let loaded = template.load(&overrides)?;
+    let loaded = template.load(&overrides)?.uneventful();
     let verifier = Verifier { loaded: &loaded, workload: &workload, test, progress };
+    let calm = busiest.and_then(|own| own.observed.latency.as_ref()).filter(|own| !own.samples.is_empty());
+    let medians = calm.map(|own| 1e3 * quantile(&own.samples, 0.5)).zip(verifier.measured_latency(0.5));
+    let is_alike = model.workloads.len() == 1 && medians.is_some_and(|(calm, tested)| tested >= CHEAPER * calm);
     let mut unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
-    unknowns.retain(|(_, own)| is_narrowed(&own.range));
+    // Every comparison already covers this range.
+    unknowns.retain(|(_, own)| !matches!(own.range, UnknownRange::ServiceTime { .. }));
     let ranges = Vec::from_iter(unknowns.iter().map(|(_, own)| (&own.range, own.range.values())));
     // The comparison with one unknown at `chosen`, and the others at their worst or best. `None` if it is overloaded.
     let compare = |chosen: Option<(usize, usize)>, is_worst: bool| {
@@ -48,7 +57,8 @@ pub(crate) fn narrow(
         verifier.runs(&Vec::from_iter(values)).map(|runs| verifier.compare(&runs))
     };
     let is_too_good = |chosen| compare(chosen, true).is_some_and(|metrics| metrics.iter().any(is_underestimated));
-    let is_too_bad = |chosen| compare(chosen, false).map_or(errors(test) < FAR.0, |all| all.iter().any(is_far_above));
+    let is_too_bad =
+        |chosen| is_alike && compare(chosen, false).map_or(errors(test) < FAR.0, |all| all.iter().any(is_far_above));
     let load = format!("{name}, at {} req/s to {workload}", significant(test.count() / test.seconds(), 3));
     if let Some(how) = is_too_good(None).then_some("worse").or_else(|| is_too_bad(None).then_some("far better")) {
         let limit = format!("{load}, was {how} than the scenario predicts with any value of its unknowns");
@@ -57,6 +67,9 @@ pub(crate) fn narrow(
     }
     let mut findings = Vec::new();
     for (index, ((unknown, _), (range, values))) in unknowns.iter().zip(&ranges).enumerate() {
+        if !is_narrowed(range) {
+            continue;
+        }
         let last = values.len() - 1;
         let best = leading(last, &|at| is_too_good(Some((index, at))));
         let worst = last - leading(last - best, &|at| is_too_bad(Some((index, last - at))));
@@ -69,6 +82,9 @@ pub(crate) fn narrow(
         }
     }
     model.notes.push(match findings.is_empty() {
+        true if !is_alike => {
+            format!("{load}, rules out nothing, since its routes may not be those of the calm recording")
+        }
         true => format!("{load}, rules out no value of an unknown"),
         false => format!("{load}, shows that {}", findings.join(", and that ")),
     });
