@@ -130,3 +130,22 @@ fn the_replies_of_jaeger_2_are_read_and_each_trace_counts_once() {
     let (code, text, _) = import("jaeger", "--jaeger", &server.0);
     assert!(code == 0 && text.contains("jaeger.jsonl.gz: 61 spans"), "{text}");
 }
+
+#[test]
+fn a_search_that_returns_many_spans_of_few_traces_is_repeated_in_halves() {
+    let server = mock(|number, head| {
+        let time = format!(r#""startTimeUnixNano": "{0}000000000", "endTimeUnixNano": "{0}040000000""#, EPOCH + 1);
+        let span = |id: u32| format!(r#"{{"traceId": "{:032x}", "spanId": "{id:016x}", "kind": 2, {time}}}"#, id / 20);
+        let spans = Vec::from_iter((1..=1_500).map(span)).join(",");
+        match number {
+            _ if head.contains("/services") => response("200 OK", r#"{"services": ["web"]}"#),
+            1 => response(
+                "200 OK",
+                &format!(r#"{{"result": {{"resourceSpans": [{{"scopeSpans": [{{"spans": [{spans}]}}]}}]}}}}"#),
+            ),
+            _ => response("404 Not Found", "No traces found"),
+        }
+    });
+    assert!(import("cassandra", "--jaeger", &server.0).1.contains("has no traces"));
+    assert!(server.1.lock().unwrap()[2].contains("max=2026%2D01%2D05T10%3A00%3A04Z"));
+}

@@ -127,7 +127,7 @@ fn an_import_from_servers_equals_that_of_the_files_and_can_be_repeated_offline()
     let live = import(&format!("{prometheus} --jaeger http://{traces} --save saved")).unwrap();
 
     assert!(import(&format!("{prometheus} --labels job=\"x\"")).unwrap_err().contains("has no request or CPU metrics"));
-    assert!(import(&format!("{prometheus} --labels job=")).unwrap_err().contains("HTTP 400"));
+    assert!(import(&format!("{prometheus} --labels job\"x\"")).unwrap_err().contains("HTTP 400"));
     assert!(import(&format!("--jaeger http://{traces} --since 1h")).unwrap_err().contains("has no traces from"));
     assert!(import(&format!("--jaeger http://{traces} --traces-of x")).unwrap_err().contains("\"worker\""));
     assert!(scratch.expect(1, &format!("import {prometheus}")).contains("certificate"));

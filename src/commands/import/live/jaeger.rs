@@ -13,8 +13,10 @@ use super::server::{Failure, Server};
 use crate::commands::import::window::date;
 use crate::progress::StepReporter;
 
-/// The limit of a search. It is the default of Jaeger's storage back ends, so none of them applies a lower one.
-const LIMIT: usize = 100;
+/// The limit of a search, in traces.
+const LIMIT: usize = 500;
+/// Cassandra's storage instead reads this many spans of its index for each trace of the limit.
+const SPANS_PER_TRACE: usize = 3;
 /// The lengths of the first slice and of the shortest, in seconds.
 const SLICE_S: (f64, f64) = (8.0, 1e-3);
 /// The most traces that are fetched.
@@ -46,8 +48,9 @@ pub(super) fn fetch(
                 }
                 continue;
             };
+            let is_sparse = 3.0 * fullness(&mut replies, &(start..end)) < 1.0;
+            (start, length) = (end, if is_sparse { 2.0 * length } else { length });
             let mut traces = starts(&mut replies);
-            (start, length) = (end, if traces.len() < LIMIT / 3 { 2.0 * length } else { length });
             traces.retain(|id, start| period.contains(start) && saved.insert(id.clone()));
             for reply in &mut replies {
                 span_lists(reply).for_each(|spans| spans.retain(|span| traces.contains_key(&trace_id(span))));
@@ -91,11 +94,18 @@ fn search(server: &Server<'_>, service: &str, slice: Range<f64>) -> Result<Optio
         ("query.num_traces", &limit),
     ];
     match server.get("/api/v3/traces", &query, &check) {
-        Ok(mut replies) => Ok((starts(&mut replies).len() < LIMIT).then_some(replies)),
+        Ok(mut replies) => Ok((fullness(&mut replies, &slice) < 1.0).then_some(replies)),
         Err(Failure::NotFound(reason)) if reason.contains("No traces found") => Ok(Some(Vec::new())),
         Err(Failure::TooLarge(_)) => Ok(None),
         Err(failure) => Err(failure),
     }
+}
+
+/// The fraction of the limit that a search of `slice` has reached.
+fn fullness(replies: &mut [Value], slice: &Range<f64>) -> f64 {
+    let spans = replies.iter_mut().flat_map(span_lists).flatten();
+    let spans = spans.filter(|span| (slice.start..=slice.end).contains(&start(span))).count();
+    starts(replies).len().max(spans / SPANS_PER_TRACE) as f64 / LIMIT as f64
 }
 
 /// Rejects a stream of replies that ends with an error, because it lacks some traces.
@@ -124,10 +134,13 @@ fn trace_id(span: &Value) -> String {
 fn starts(replies: &mut [Value]) -> BTreeMap<String, f64> {
     let mut starts = BTreeMap::new();
     for span in replies.iter_mut().flat_map(span_lists).flatten() {
-        let nanos = &span["startTimeUnixNano"];
-        let nanos = nanos.as_f64().or_else(|| nanos.as_str()?.parse().ok()).unwrap_or(f64::MAX);
-        let start = starts.entry(trace_id(span)).or_insert(f64::MAX);
-        *start = start.min(nanos / 1e9);
+        let earliest = starts.entry(trace_id(span)).or_insert(f64::MAX);
+        *earliest = earliest.min(start(span));
     }
     starts
+}
+
+fn start(span: &Value) -> f64 {
+    let nanos = &span["startTimeUnixNano"];
+    nanos.as_f64().or_else(|| nanos.as_str()?.parse().ok()).unwrap_or(f64::MAX) / 1e9
 }

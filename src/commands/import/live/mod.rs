@@ -34,9 +34,11 @@ pub(super) fn fetch(args: &ImportArgs, period: &Range<f64>, console: &Console) -
     if metrics.is_none() && traces.is_none() {
         return Ok(None);
     }
-    let dated = || configuration::folder(args).join(format!("telemetry-{}", date(period.end).replace(['-', ':'], "")));
-    let place = args.save.clone().unwrap_or_else(dated);
-    output::ensure_new(&place).context("cannot save the telemetry; import that folder, or use --save")?;
+    let stem = format!("telemetry-{}", date(period.end).replace(['-', ':'], ""));
+    let numbered = (1..).map(|number| if number == 1 { stem.clone() } else { format!("{stem}-{number}") });
+    let mut unused = numbered.map(|name| configuration::folder(args).join(name)).filter(|path| !path.exists());
+    let place = args.save.clone().or_else(|| unused.next()).unwrap_or_default();
+    output::ensure_new(&place)?;
     let parent = Path::new(".").join(place.parent().unwrap_or(Path::new("")));
     let cannot = || format!("cannot write {}", place.display());
     fs::create_dir_all(&parent).with_context(cannot)?;

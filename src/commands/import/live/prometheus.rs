@@ -26,6 +26,7 @@ pub(super) fn fetch(
     save: Save<'_>,
 ) -> anyhow::Result<()> {
     let labels = labels.trim().trim_start_matches('{').trim_end_matches('}');
+    anyhow::ensure!(labels.is_empty() || labels.contains(['"', '\'']), r#"write --labels with quotes, as 'job="web"'"#);
     let names = usable_names(server, labels, period).map_err(|failure| server.error(failure))?;
     let mut has_series = false;
     for (index, name) in names.iter().enumerate() {
@@ -57,7 +58,10 @@ fn usable_names(server: &Server<'_>, labels: &str, period: &Range<f64>) -> Resul
     let (start, end, selector) = (date(period.start), date(period.end), format!("{{__name__=~\".+\",{labels}}}"));
     let mut query = vec![("start", start.as_str()), ("end", &end)];
     query.extend((!labels.is_empty()).then_some(("match[]", selector.as_str())));
-    let replies = server.get("/api/v1/label/__name__/values", &query, &check)?;
+    let replies = server.get("/api/v1/label/__name__/values", &query, &check).map_err(|failure| match failure {
+        Failure::NotFound(reason) => Failure::NotFound(format!("{reason}; give the URL without /api/v1 or /graph")),
+        failure => failure,
+    })?;
     let names = replies[0]["data"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let is_usable = |name: &&str| Metrics::may_use(name) && !CONTROL_PLANE.iter().any(|own| name.starts_with(own));
     Ok(names.filter(is_usable).map(str::to_owned).collect())

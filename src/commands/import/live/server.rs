@@ -143,15 +143,16 @@ impl<'a> Server<'a> {
         let body = response.body_mut().with_config().limit(BODY_BYTES_MAX).read_to_vec().map_err(transport_failure)?;
         let body = String::from_utf8_lossy(&body).into_owned();
         if !status.is_success() {
-            return Err(status_failure(status.as_u16(), &self.without_secrets(body, 0), wait.as_deref()));
+            return Err(status_failure(self.name, status.as_u16(), &self.without_secrets(body, 0), wait.as_deref()));
         }
         let body = self.without_secrets(body, DISTINCT_TOKEN);
         serde_json::Deserializer::from_str(&body).into_iter().collect::<Result<_, _>>().map_err(|error| {
             match error.is_eof() {
                 true => Failure::Temporary("the reply is cut off".to_owned(), None),
-                false => {
-                    Failure::Permanent("the reply is not JSON; check the URL, and whether it needs a token".to_owned())
-                }
+                false => Failure::Permanent(
+                    "the reply is not JSON; give the URL without the path of a page, and a token if it needs one"
+                        .to_owned(),
+                ),
             }
         })
     }
@@ -171,7 +172,7 @@ fn token(variable: &str) -> anyhow::Result<Option<String>> {
         (None, Some(path)) => fs::read_to_string(path).with_context(|| format!("cannot read {variable}_FILE"))?,
         (None, None) => return Ok(None),
     };
-    Ok(Some(text.trim().to_owned()))
+    Ok(Some(text.trim().trim_start_matches("Bearer ").to_owned()))
 }
 
 fn transport_failure(error: ureq::Error) -> Failure {
@@ -189,14 +190,16 @@ fn transport_failure(error: ureq::Error) -> Failure {
     }
 }
 
-fn status_failure(status: u16, body: &str, retry_after: Option<&str>) -> Failure {
+fn status_failure(server: &str, status: u16, body: &str, retry_after: Option<&str>) -> Failure {
     let json: Value = serde_json::from_str(body).unwrap_or_default();
     let given = [&json["error"], &json["error"]["message"], &json["message"]].into_iter().find_map(Value::as_str);
     let text = given.unwrap_or(if body.trim_start().starts_with('<') { "" } else { body });
     let text = String::from_iter(text.trim().chars().take(SHOWN).map(|own| if own.is_control() { ' ' } else { own }));
     let reason = format!("HTTP {status} {text}").trim_end().to_owned();
     match status {
-        401 | 403 => Failure::Permanent(format!("{reason}; check the token")),
+        401 | 403 => {
+            Failure::Permanent(format!("{reason}; check the token in GAMEDAY_{}_TOKEN", server.to_uppercase()))
+        }
         404 => Failure::NotFound(reason),
         // Prometheus answers 422 if a query would load too many samples, and 503 with this type if it times out.
         413 | 422 => Failure::TooLarge(reason),
