@@ -9,7 +9,6 @@ from typing import Any
 
 Json = dict[str, Any]
 
-REPLICATIONS = 10
 CAPACITY_SECONDS = 15
 # The key of each metric in a measurement, its key in `ranges`, and the factor from the one to the other.
 METRICS = [
@@ -48,7 +47,7 @@ def predict_period(
     options = [
         *options,
         *(f"--set={override}" for override in overrides),
-        f"--reps={REPLICATIONS}",
+        "--reps=auto",
         "--no-report",
     ]
     run = ask(gameday, "run", scenario, *options, f"--out={scenario.parent / 'run'}")

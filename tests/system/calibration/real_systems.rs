@@ -152,3 +152,35 @@ fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
         assert!((low..high).contains(&system["capacity"].as_f64().unwrap()), "{name}: {low} to {high}");
     }
 }
+
+#[test]
+fn no_measured_bad_day_of_a_third_party_system_passes() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
+    let mut bad_days = 0;
+    for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {
+        let files = read(folder.join("system.json")).zip(read(folder.join("measured.json")));
+        let Some((system, measured)) = files.filter(|(system, _)| system["third_party"] == true) else { continue };
+        let source = import("third-party", &folder, &system, &system["recordings"]);
+        let scratch = Scratch::new("calibration-third-party", "x.ron", source.text());
+        let (good, within) = (system["slo"]["good"].as_f64().unwrap(), &system["slo"]["within_ms"]);
+        for period in &system["periods"].as_array().unwrap()[1..] {
+            let runs = measured[period["name"].as_str().unwrap()]["runs"].as_array().unwrap();
+            let is_bad = runs.iter().all(|run| run["good_share"].as_f64().unwrap() < good);
+            let overrides = [
+                format!(r#"expect=[(slo: "customers", good: "{}%", within: "{within}ms")]"#, 100.0 * good),
+                format!(r#"workloads.customers.policies=[Timeout("{}s")]"#, system["timeout"]),
+                format!("workloads.customers.rate={}/s", period["rate"]),
+                format!("duration={}s", period["seconds"]),
+                // Without its gaps, only the simulation can keep a run from passing.
+                "not_modelled=[]".to_owned(),
+            ];
+            let overrides = overrides.iter().map(String::as_str).chain(strings(&period["set"]));
+            let mut command = scratch.command(&["run", "x.ron", "--reps=10", "--no-report", "--format=json"]);
+            let output = command.args(overrides.map(|own| format!("--set={own}"))).output().unwrap();
+            let run: Value = serde_json::from_slice(&output.stdout).unwrap();
+            assert_ne!(run["verdict"], if is_bad { "pass" } else { "fail" }, "{}: {period}", folder.display());
+            bad_days += usize::from(is_bad);
+        }
+    }
+    assert!(bad_days >= 3, "the recordings are missing");
+}
