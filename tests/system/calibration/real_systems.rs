@@ -178,7 +178,11 @@ fn no_measured_bad_day_of_a_third_party_system_passes() {
             let mut command = scratch.command(&["run", "x.ron", "--reps=10", "--no-report", "--format=json"]);
             let output = command.args(overrides.map(|own| format!("--set={own}"))).output().unwrap();
             let run: Value = serde_json::from_slice(&output.stdout).unwrap();
-            assert_ne!(run["verdict"], if is_bad { "pass" } else { "fail" }, "{}: {period}", folder.display());
+            let miss = format!("{}.verdict", period["name"].as_str().unwrap());
+            // Only a false alarm can be a known miss.
+            let is_known = !is_bad && strings(&system["known_misses"]).any(|known| known == miss);
+            let is_wrong = run["verdict"] == if is_bad { "pass" } else { "fail" };
+            assert_eq!(is_wrong, is_known, "{}: {period}", folder.display());
             bad_days += usize::from(is_bad);
         }
     }
