@@ -77,6 +77,11 @@ pub(super) fn kind(value: Node<'_>) -> Kind {
     found.map_or(Kind::Internal, |(.., kind)| *kind)
 }
 
+/// The kind of a span whose format has a field for it. The OpenTracing shim leaves that field unset, and writes a tag.
+pub(super) fn declared_kind(field: Kind, attributes: &Attributes<'_>) -> Kind {
+    if field == Kind::Internal { kind(attributes.get(&["span.kind"])) } else { field }
+}
+
 impl Traces {
     /// Adds a span. If its instrumentation scope is not known yet, pass `None` and call [`Traces::resolve_scope`]
     /// later.

@@ -77,6 +77,7 @@ fn span(node: Node<'_>) -> RawSpan<'_> {
             _ => {}
         }
     }
+    raw.kind = convert::declared_kind(raw.kind, &raw.attributes);
     for entry in node.get("links").elements() {
         let link = ids::link(ids::decode(entry.any(&["traceId", "trace_id"])), entry.any(&["spanId", "span_id"]));
         // Detect `follows_from` from the link's attributes, where the OpenTracing shim and the Collector's Jaeger

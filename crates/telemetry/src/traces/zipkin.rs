@@ -24,7 +24,7 @@ pub(crate) fn read_span(node: Node<'_>, traces: &mut Traces) {
     attributes.insert(b"peer.ipv4", remote.any(&["ipv4", "ipv6"]));
     attributes.insert(b"peer.port", remote.get("port"));
     let process = traces.add_process(&attributes);
-    let kind = match convert::kind(node.get("kind")) {
+    let kind = match convert::declared_kind(convert::kind(node.get("kind")), &attributes) {
         Kind::Internal if node.get("shared").scalar() == b"true" => Kind::Server,
         kind => kind,
     };

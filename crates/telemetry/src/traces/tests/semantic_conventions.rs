@@ -176,3 +176,11 @@ fn library_housekeeping_spans_are_not_requests() {
     }
     assert!(!convert(2, "DNS lookup", &json!({})).1.is_monitoring);
 }
+
+#[test]
+fn the_kind_of_an_opentracing_span_is_read_from_its_tag() {
+    let tags = json!({ "span.kind": "server", "db.type": "solr", "http.method": "GET", "http.url": "http://a/get" });
+    let operation = convert(1, "get", &tags).1;
+    assert!(operation.kind == Kind::Server && matches!(operation.protocol, Protocol::Http { .. }));
+    assert_eq!(convert(3, "get", &tags).1.kind, Kind::Client);
+}
