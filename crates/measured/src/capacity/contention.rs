@@ -20,6 +20,8 @@ const CPU_BOUND_SHARE: f64 = 0.5;
 /// An inferred lock is treated as CPU saturation if two conditions hold. First, the lock admits exactly as many
 /// requests as the service has cores. Second, a request holds it for more than this fraction of its time outside calls.
 const CORE_LOCK_SHARE: f64 = 0.7;
+/// The cores of a dependency explain an inferred lock if they allow at most this multiple of its throughput.
+const CORES_MARGIN: f64 = 1.25;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let groups = subject.groups(&|index, _| vec![subject.timelines[index].longest]);
@@ -43,11 +45,16 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
+    let is_open = subject.is_dependency && service.cpu == Cpu::Unknown;
+    let is_exact = |lock: &Serialisation| is_at_cores(lock.holders) && lock.share > CORE_LOCK_SHARE;
+    // The waits of such a lock are wrong, so the fit must find the queueing instead.
+    let explained =
+        lock.take_if(|lock| is_open && !is_exact(lock) && cores.is_some_and(|cores| cores_explain(cores, lock)));
     let cpu = match &lock {
         _ if service.cpu != Cpu::Unknown => service.cpu.clone(),
-        Some(lock) if is_at_cores(lock.holders) && lock.share > CORE_LOCK_SHARE => Cpu::Saturating,
+        Some(lock) if is_exact(lock) => Cpu::Saturating,
         Some(_) => Cpu::Waiting,
-        None if has_ceiling => Cpu::Saturating,
+        None if has_ceiling || explained.is_some() => Cpu::Saturating,
         None if cores.is_some_and(|cores| overlap_freely(&groups, cores)) || is_mostly_network(subject, base) => {
             Cpu::Waiting
         }
@@ -68,6 +75,12 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         evidence: format!("{} requests waited their turn in {}", count(lock.contended as f64), subject.traced.files),
     });
     service.cpu = cpu;
+}
+
+/// Whether `cores` would limit the throughput about as much as `lock`, or more. Requests that share a core, or that
+/// meet on one of several replicas, look from outside as if they held a lock for part of their time.
+fn cores_explain(cores: usize, lock: &Serialisation) -> bool {
+    cores as f64 * lock.share <= CORES_MARGIN * lock.holders as f64
 }
 
 /// Warns that overlapping requests are slightly slower, and that the traces cannot tell whether a lock or a busy

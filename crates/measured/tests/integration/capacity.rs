@@ -4,7 +4,7 @@
 use language::text::Source;
 
 use super::calls::publish;
-use crate::support::fixtures::telemetry::{Servers, combined, counter, database, log, reply, traces};
+use crate::support::fixtures::telemetry::{CLIENT, Servers, combined, counter, database, log, reply, span, traces};
 use crate::support::{EMPTY, SHOP, calibrate, configured, load, near, node_services};
 
 #[test]
@@ -131,4 +131,27 @@ fn inferred_consumer_concurrency_limit_causes_a_backlog_at_higher_load() {
     near(run.goodput(), 30.0, 0.05);
     near(run.per_second(run.metric("service", "a", "ok")), 16.0, 0.1);
     assert!(!run.results.troubles.is_empty(), "the backlog is an incident");
+}
+
+#[test]
+fn the_cores_of_an_untraced_dependency_are_not_taken_for_a_lock() {
+    let base = r#"Scenario(name: "shop", duration: "1min", services: {
+  "front": (workers: None, endpoints: { "request": [Work("2ms"), Call(to: "a")] }), // guess
+  "a": (replicas: 2, workers: None, cores: 1, endpoints: {
+    "request": [Work("2ms")], // guess
+  }),
+}, workloads: {
+  "customers": (to: "front", rate: "10/s"), // guess
+})"#;
+    let mut replicas = [Servers(vec![0.0]), Servers(vec![0.0])];
+    let recording = traces(30, 120, |trace, start| {
+        let (_, end) = replicas[usize::from(trace.uniform() < 0.5)].serve(start, trace.about(20.0));
+        trace.add(span("front", "GET", CLIENT, start, end).tag("server.address", "a").status(200));
+        trace.root(start, end);
+    });
+    let calibrated = calibrate(base, &[&recording]);
+    assert!(!calibrated.text().contains("Lock("));
+    // Each replica serves 50 req/s.
+    assert!(calibrated.run(60).clients("mean") < 100.0);
+    assert!(calibrated.run_with(60, &["services.a.replicas=1"]).clients("mean") > 1_000.0);
 }
