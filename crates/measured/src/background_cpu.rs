@@ -14,7 +14,9 @@ use crate::base_scenario::Base;
 use crate::formatting::duration;
 use crate::inferred_model::Model;
 
-const SERVICE: &str = "background-cpu";
+pub(crate) const SERVICE: &str = "background-cpu";
+/// The first step of each of its endpoints, which tells it from a user's service of the same name.
+const DELAY: &str = r#"Sleep(Uniform(low: "0s", high: "1s"))"#;
 /// Less CPU time than this per request, in seconds, is left out.
 const NEGLIGIBLE_S: f64 = 1e-5;
 
@@ -22,10 +24,11 @@ const NEGLIGIBLE_S: f64 = 1e-5;
 pub(crate) fn applies(base: &Base<'_>, service: usize) -> bool {
     let Some(host) = base.scenario.nodes.get(HOST).filter(|_| base.scenario.nodes.len() == 1) else { return false };
     let cores = host.cpu.as_milli();
-    base.service(service).is_none_or(|own| {
-        let counts = own.cores.into_iter().chain(own.workers).map(|count| 1_000 * u64::from(count));
-        counts.chain(own.pod.cpu_limit.map(|limit| limit.as_milli())).all(|limit| limit >= cores)
-    })
+    !base.scenario.services.contains_key(SERVICE)
+        && base.service(service).is_none_or(|own| {
+            let counts = own.cores.into_iter().chain(own.workers).map(|count| 1_000 * u64::from(count));
+            counts.chain(own.pod.cpu_limit.map(|limit| limit.as_milli())).all(|limit| limit >= cores)
+        })
 }
 
 /// Adds the service, and a call to it in each endpoint that clients call.
@@ -40,7 +43,7 @@ pub(crate) fn add(scenario: &mut Item, model: &Model) {
         steps.members_mut().insert(0, Item::group("Mirror", '(', vec![to]));
         let work = Item::new(format!("Work(\"{}\")", duration(seconds)));
         let steps = vec![
-            Item::new(r#"Sleep(Uniform(low: "0s", high: "1s"))"#),
+            Item::new(DELAY),
             work.measured("the CPU usage beyond the time that requests spend in their services"),
         ];
         endpoints.push(Item::group("", '[', steps).named(Item::string(&name).head()));
@@ -98,7 +101,10 @@ fn is_call(step: &Item) -> bool {
 /// The scenario without what an earlier calibration added. `None` if it has nothing of that.
 pub(crate) fn removed(source: &Source) -> Option<Source> {
     let mut tree = Item::parse(source).ok()?;
-    tree.at_mut(&["services"])?.take(SERVICE)?;
+    let service = tree.at_mut(&["services"])?.take(SERVICE)?;
+    let delay = Item::parse(&Source::new("", DELAY)).ok()?.compact();
+    let is_delayed = |steps: &Item| steps.members().first().is_some_and(|first| first.compact() == delay);
+    service.all("endpoints").iter().any(is_delayed).then_some(())?;
     tree.edit_all(&mut |item| {
         if item.members().iter().any(is_call) {
             item.members_mut().retain(|own| !is_call(own));

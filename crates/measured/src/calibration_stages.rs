@@ -16,6 +16,7 @@ use crate::duration_statistics::quantile;
 use crate::fit::{fit, simulate};
 use crate::formatting::{count, listed};
 use crate::inferred_model::Model;
+use crate::pauses::{EXACT_S, cpu_outside_gaps};
 use crate::reconciliation::{Recorded, reconcile};
 use crate::structure::{Evidence, Part, infer};
 use crate::validate::{self, Comparison};
@@ -57,7 +58,8 @@ pub(crate) fn calibrate(
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
     let recorded = Recorded::count(evidence.telemetry, &resolve);
     let window = recorded.traffic.as_ref().map(|(period, _)| period);
-    let cpu = window.map(|window| evidence.telemetry.metrics.cpu(Some(window), &resolve)).unwrap_or_default();
+    let cpu = window.map(|_| cpu_outside_gaps(&evidence.telemetry.metrics, (window, &recorded.gaps), &resolve));
+    let cpu = cpu.unwrap_or_default();
     let totals =
         simulation.as_ref().map(|run| reconcile(&recorded, &cpu, &loaded, run, &mut model)).unwrap_or_default();
     unknown_ranges::add(&base, (evidence.telemetry, &recorded), &resolve, &mut model);
@@ -103,7 +105,7 @@ pub(crate) fn load_test(source: &Source, evidence: Evidence<'_>, seconds: f64) -
     let (period, mut arrivals) = Recorded::count(evidence.telemetry, &|name| Some(name.to_owned())).traffic?;
     // The counts per second show whether the load was even, random or in bursts.
     let mut counts = vec![0.0; seconds.ceil() as usize];
-    arrivals.retain(|own| own.length <= 2.0);
+    arrivals.retain(|own| own.length <= EXACT_S);
     for arrival in &arrivals {
         counts.get_mut((arrival.start - period.start) as usize).into_iter().for_each(|own| *own += arrival.count);
     }

@@ -36,6 +36,7 @@ mod formatting;
 mod implausible_calls;
 mod inferred_model;
 mod load_profile;
+mod pauses;
 mod reconciliation;
 mod recording_quality;
 mod results;

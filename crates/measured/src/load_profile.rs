@@ -14,6 +14,8 @@ const INITIAL_STEPS: f64 = 720.0;
 const STEPS_MAX: usize = 24;
 /// An interval without requests counts as a gap in the recording if it lasts at least this many seconds.
 pub(crate) const GAP_MIN: f64 = 30.0;
+/// A step with fewer requests than this has none. Rounding spills a fraction of a request into a neighbouring bin.
+const EMPTY: f64 = 0.5;
 /// The rates of adjacent steps differ significantly if their squared z-score exceeds this value, which is six standard
 /// deviations. A threshold of five would be exceeded by chance, because hundreds of thousands of pairs can be compared.
 const SIGNIFICANT: f64 = 36.0;
@@ -102,7 +104,7 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
 pub(crate) fn gaps(arrivals: &[Interval], period: &Range<f64>) -> Vec<Range<f64>> {
     let steps = bins(arrivals, period).map(merged).unwrap_or_default();
     let inner = steps.iter().take(steps.len().saturating_sub(1)).skip(1);
-    let empty = inner.filter(|step| step.count == 0.0 && step.length >= GAP_MIN);
+    let empty = inner.filter(|step| step.count < EMPTY && step.length >= GAP_MIN);
     empty.map(|step| period.start + step.start..period.start + step.start + step.length).collect()
 }
 

@@ -7,11 +7,13 @@ mod recorded_totals;
 
 use language::Loaded;
 use language::schema::{ServiceRole, Step};
+use sim_core::SimDuration;
 use telemetry::ServiceName;
 use telemetry::metrics::CpuUsage;
 
 pub(crate) use self::recorded_totals::Recorded;
 use self::recorded_totals::{Origin, Subject, Total};
+use crate::background_cpu;
 use crate::fit::Simulation;
 use crate::formatting::{listed, significant};
 use crate::inferred_model::{Model, Objection};
@@ -23,6 +25,8 @@ const TOLERANCE: f64 = 0.1;
 const SIGMAS: f64 = 3.0;
 /// An allowance, in cores, for the CPU usage of a service without requests.
 const IDLE_CORES: f64 = 0.01;
+/// The periods of two sources are unequal if one is this many times as long.
+const UNEQUAL: f64 = 1.5;
 
 /// Compares each total, and adds an objection to `model` for one that differs.
 pub(crate) fn reconcile(
@@ -41,7 +45,19 @@ pub(crate) fn reconcile(
         Objection { is_mismatch: true, text }
     };
     model.objections.extend(rows.iter().filter(|row| row.agreement == Agreement::Differs).map(objection));
+    model.notes.extend(unequal_periods(&recorded.totals));
     rows
+}
+
+/// Says how to select one period, if the sources cover periods of very different lengths.
+fn unequal_periods(totals: &[Total]) -> Option<String> {
+    let by_length = |a: &&Total, b: &&Total| a.seconds.total_cmp(&b.seconds);
+    let (short, long) = (totals.iter().min_by(by_length)?, totals.iter().max_by(by_length)?);
+    let describe = |own: &Total| format!("{} in the {}", SimDuration::from_secs(own.seconds as u64), own.origin.name());
+    (long.seconds > UNEQUAL * short.seconds).then(|| {
+        let lengths = [long, short].map(describe).join(", but ");
+        format!("the recording lasts {lengths}; if the load changed, select one period with `--since` and `--until`")
+    })
 }
 
 struct Comparison<'a> {
@@ -108,11 +124,7 @@ impl Comparison<'_> {
         } else {
             Agreement::Differs
         };
-        let source = match total.origin {
-            Origin::Log => "log",
-            Origin::Metrics => "metrics",
-            Origin::Traces => "traces",
-        };
+        let source = total.origin.name();
         let recorded = simulated.clamp(self.rate(total, total.count_min), self.rate(total, total.count));
         Some(Reconciled { what, source, unit: "req/s", recorded, simulated, agreement })
     }
@@ -123,12 +135,17 @@ fn cpu_row(usage: &CpuUsage, (loaded, simulation): (&Loaded, &Simulation), model
     let (ServiceName::Known(name) | ServiceName::Unknown(name)) = &usage.service;
     let index = model.services.iter().position(|service| service.name == *name)?;
     model.endpoints.iter().find(|endpoint| endpoint.service == index && endpoint.time.is_some())?;
-    let cores = |(endpoint, steps): (&String, &Vec<Step>)| {
-        let attempts = simulation.endpoints.get(&format!("{name}/{endpoint}")).map_or(0.0, |own| own.attempts);
-        attempts / simulation.seconds * work(steps, loaded).0
+    let used = |name: &str| {
+        let cores = |(endpoint, steps): (&String, &Vec<Step>)| {
+            let attempts = simulation.endpoints.get(&format!("{name}/{endpoint}")).map_or(0.0, |own| own.attempts);
+            attempts / simulation.seconds * work(steps, loaded).0
+        };
+        Some(loaded.scenario.services.get(name)?.endpoints.iter().map(cores).sum::<f64>())
     };
-    let in_requests: f64 = loaded.scenario.services.get(name)?.endpoints.iter().map(cores).sum();
-    let (recorded, simulated) = (usage.cores, in_requests + model.services[index].background_cores);
+    // One service does the background work of all, so each gets its share of what that service used.
+    let planned: f64 = model.services.iter().map(|own| own.background_cores).sum();
+    let share = if planned > 0.0 { model.services[index].background_cores / planned } else { 0.0 };
+    let (recorded, simulated) = (usage.cores, used(name)? + share * used(background_cpu::SERVICE).unwrap_or(0.0));
     let exceeds = |one: f64, other: f64| one > (1.0 + 2.0 * TOLERANCE) * other + IDLE_CORES;
     let agreement = match (exceeds(simulated, recorded), exceeds(recorded, simulated)) {
         (true, _) => Agreement::Differs,

@@ -10,7 +10,7 @@ use sim_core::order::Order;
 use telemetry::traces::{DatabaseAction, Kind, Protocol, Span, StoreKind, Traces};
 use telemetry::{Interval, RequestStats, Resolver, ServiceName, Telemetry};
 
-use crate::load_profile::gaps;
+use crate::pauses::pauses;
 
 /// What a total counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,6 +30,16 @@ pub(super) enum Origin {
     Traces,
 }
 
+impl Origin {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Origin::Log => "log",
+            Origin::Metrics => "metrics",
+            Origin::Traces => "traces",
+        }
+    }
+}
+
 /// The count of one subject in one kind of telemetry.
 #[derive(Clone, Debug)]
 pub(super) struct Total {
@@ -43,28 +53,36 @@ pub(super) struct Total {
 }
 
 /// The totals of all sources that cover a period.
+#[derive(Default)]
 pub(crate) struct Recorded {
     pub(super) totals: Vec<Total>,
     /// The period and the arrivals of the first source that has requests, in the order of [`Origin`].
     pub(crate) traffic: Option<(Range<f64>, Vec<Interval>)>,
+    /// The gaps in that period.
+    pub(crate) gaps: Vec<Range<f64>>,
 }
 
 impl Recorded {
     pub(crate) fn count(telemetry: &Telemetry, resolve: Resolver<'_>) -> Recorded {
-        let mut recorded = Recorded { totals: Vec::new(), traffic: None };
+        let (mut recorded, mut traced) = (Recorded::default(), Recorded::default());
+        traced.add_spans(&telemetry.traces, resolve);
         if let Some(period) = telemetry.logs.period() {
-            recorded.add_requests(Origin::Log, &telemetry.logs.requests(&period, resolve), period);
+            recorded.add_requests(Origin::Log, &telemetry.logs.requests(&period, resolve), &[], period);
         }
         if let Some(period) = telemetry.metrics.period() {
             let mut all = telemetry.metrics.requests(Some(&period), resolve);
             all.retain(|stats| !stats.is_erratic && !stats.is_frontend);
-            recorded.add_requests(Origin::Metrics, &all, period);
+            let exact = recorded.traffic.as_ref().or(traced.traffic.as_ref()).map(|(_, arrivals)| arrivals.clone());
+            recorded.add_requests(Origin::Metrics, &all, &exact.unwrap_or_default(), period);
         }
-        recorded.add_spans(&telemetry.traces, resolve);
+        recorded.totals.extend(traced.totals);
+        if recorded.traffic.is_none() {
+            (recorded.traffic, recorded.gaps) = (traced.traffic, traced.gaps);
+        }
         recorded
     }
 
-    fn add_requests(&mut self, origin: Origin, all: &[RequestStats], period: Range<f64>) {
+    fn add_requests(&mut self, origin: Origin, all: &[RequestStats], exact: &[Interval], period: Range<f64>) {
         let mut counts = BTreeMap::new();
         for stats in all.iter().filter(|stats| !stats.arrivals.is_empty()) {
             let subject = match &stats.service {
@@ -76,7 +94,7 @@ impl Recorded {
             let count: &mut [f64; 2] = counts.entry(subject).or_default();
             *count = count.map(|count| count + stats.total);
         }
-        self.add(origin, counts, all.iter().flat_map(|stats| &stats.arrivals).copied().collect(), period);
+        self.add(origin, counts, (all.iter().flat_map(|stats| &stats.arrivals).copied().collect(), exact), period);
     }
 
     fn add_spans(&mut self, traces: &Traces, resolve: Resolver<'_>) {
@@ -136,7 +154,7 @@ impl Recorded {
         let arrivals =
             Vec::from_iter(starts.iter().map(|at| Interval { start: *at as f64 / 1e9, length: 0.0, count: 1.0 }));
         if let [first, .., last] = arrivals[..] {
-            self.add(Origin::Traces, counts, arrivals, first.start..last.start + 1e-3);
+            self.add(Origin::Traces, counts, (arrivals, &[]), first.start..last.start + 1e-3);
         }
     }
 
@@ -144,10 +162,11 @@ impl Recorded {
         &mut self,
         origin: Origin,
         counts: BTreeMap<Subject, [f64; 2]>,
-        arrivals: Vec<Interval>,
+        (arrivals, exact): (Vec<Interval>, &[Interval]),
         period: Range<f64>,
     ) {
-        let idle: f64 = gaps(&arrivals, &period).iter().map(|gap| gap.end - gap.start).sum();
+        let gaps = pauses(&arrivals, exact, &period);
+        let idle: f64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
         let seconds = period.end - period.start - idle;
         if seconds >= 1.0 && !counts.is_empty() {
             let total = |(subject, [count, count_min]): (Subject, [f64; 2])| Total {
@@ -158,7 +177,9 @@ impl Recorded {
                 seconds,
             };
             self.totals.extend(counts.into_iter().map(total));
-            self.traffic.get_or_insert((period, arrivals));
+            if self.traffic.is_none() {
+                (self.traffic, self.gaps) = (Some((period, arrivals)), gaps);
+            }
         }
     }
 }

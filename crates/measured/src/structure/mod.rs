@@ -160,8 +160,8 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     let mut counted = logs_and_metrics::place(evidence.telemetry, part, &traced, (&proxies, &mut names), &mut model);
     trace_sampling_ratio::infer(evidence, &traced, &mut counted, &mut model);
     logs_and_metrics::apply(&counted, &traced, base, &mut model);
-    let factor = traffic::infer((&traced, &counted), &publishers, evidence.has_one_entry, &mut proxies, &mut model);
-    logs_and_metrics::mark_callees(&counted, factor, base, &mut model);
+    let coverage = traffic::infer((&traced, &counted), &publishers, evidence.has_one_entry, &mut proxies, &mut model);
+    logs_and_metrics::mark_callees(&counted, coverage.factor, base, &mut model);
     caches::count_keys(base, &mut model);
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
     // Find the period that the request counts cover. CPU usage is divided by the request rate, so it must be measured
@@ -172,7 +172,7 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
         .map(|counts| counts.start..counts.start + counts.length);
     let window = arrivals.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
     let window = window.or(Some(traced.period.clone()).filter(|period| period.end - period.start >= 1.0));
-    let cpu = evidence.telemetry.metrics.cpu(window.as_ref(), &resolve);
+    let cpu = crate::pauses::cpu_outside_gaps(&evidence.telemetry.metrics, (window.as_ref(), &coverage.gaps), &resolve);
     if cpu.len() < evidence.telemetry.metrics.cpu(None, &resolve).len() {
         model.notes.push("ignored CPU usage that is from another period than the requests".to_owned());
     }

@@ -10,7 +10,7 @@ use telemetry::Interval;
 use super::Traced;
 use super::logs_and_metrics::Counted;
 use crate::inferred_model::Model;
-use crate::load_profile::gaps;
+use crate::pauses::{EXACT_S, pauses};
 use crate::span_grouping::Request;
 
 /// The minimum number of traces, over all workloads, needed to estimate the length of the recording.
@@ -37,11 +37,13 @@ impl Coverage {
             timed.clone().map(|counts| counts.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
         let has_traced_rate = roots.len() >= TRACES_MIN;
         let has_rate = has_traced_rate || period.is_some();
+        let traces = Vec::from_iter(roots.iter().map(|root| arrival(root)));
         let (arrivals, period): (Vec<Interval>, _) = match period {
             Some(period) => (timed.flat_map(|counts| &counts.stats.arrivals).copied().collect(), period),
-            None => (roots.iter().map(|root| arrival(root)).collect(), traced.period.clone()),
+            None => (traces.clone(), traced.period.clone()),
         };
-        let gaps = gaps(&arrivals, &period);
+        let logged = Vec::from_iter(arrivals.iter().filter(|own| own.length <= EXACT_S).copied());
+        let gaps = pauses(&arrivals, if logged.is_empty() { &traces } else { &logged }, &period);
         let seconds = period.end - period.start;
         let idle = gaps.iter().map(|gap| gap.end - gap.start).sum::<f64>();
         let factor = if idle > 0.0 { seconds / (seconds - idle) } else { 1.0 };

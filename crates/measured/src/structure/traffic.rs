@@ -40,15 +40,14 @@ struct Traffic<'a> {
     counted: Vec<(Option<usize>, &'a Counted, f64)>,
 }
 
-/// Infers the workloads and adds them to `model`. Returns the factor that corrects measured request rates for gaps in
-/// the recording.
+/// Infers the workloads and adds them to `model`. Returns the time that the recording covers.
 pub(super) fn infer(
     (traced, counted): (&Traced<'_>, &[Counted]),
     publishers: &[(usize, usize)],
     has_one_entry: Option<bool>,
     proxies: &mut Proxies<'_, '_>,
     model: &mut Model,
-) -> f64 {
+) -> Coverage {
     let mut all: BTreeMap<String, Traffic<'_>> = BTreeMap::new();
     let mut external = vec![0.0; model.endpoints.len()];
     let served: Vec<usize> = traced
@@ -104,7 +103,7 @@ pub(super) fn infer(
         model.workloads.push(workload);
     }
     find_obsolete(traced, proxies, model);
-    coverage.factor
+    coverage
 }
 
 /// Decides where external requests to `service` enter the system. Returns the workload's name and the endpoint that it

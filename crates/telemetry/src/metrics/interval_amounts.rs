@@ -173,7 +173,7 @@ pub(super) struct Timeline {
     /// Whether no series has more than one sample.
     pub(super) is_snapshot: bool,
     form: Form,
-    step: f64,
+    pub(super) step: f64,
     whole: Range<f64>,
 }
 

@@ -130,6 +130,12 @@ impl Metrics {
         chosen.into_iter().filter_map(|(service, group)| cpu::usage(service, &group, window)).collect()
     }
 
+    /// The seconds between two samples of the CPU usage. If services differ, this is the longest.
+    pub fn cpu_interval(&self, resolve: Resolver<'_>) -> f64 {
+        let chosen = cpu::choices(&self.store, Role::Cpu, resolve, &mut BTreeSet::new());
+        chosen.values().map(|group| group.timeline.step).fold(0.0, f64::max)
+    }
+
     /// The number of cores of the machine, if the metrics describe exactly one.
     pub fn machine_cores(&self) -> Option<u32> {
         let families = self.store.with_roles(&[Role::Cores]);
