@@ -1,4 +1,4 @@
-//! Gives a range to the start-up times and the memory use that are marked `// guess`, if the run can depend on them.
+//! Gives a range to start-up times, memory use and sharding that are marked `// guess`, if the run can depend on them.
 //!
 //! The range follows from the mark, so it goes away when a user replaces the guess with a measured value.
 
@@ -11,6 +11,7 @@ use sim_core::SimDuration;
 use crate::inputs::Inputs;
 use crate::schema::{Scenario, Service, Unknown, UnknownRange};
 use crate::text::Source;
+use crate::unknown_values::modulo_shards;
 
 /// A real start-up can be this many times as fast or as slow as is typical of its runtime.
 const STARTUP_FACTOR: f64 = 3.0;
@@ -67,6 +68,16 @@ pub(crate) fn of(scenario: &Scenario, inputs: &Inputs, source: &Source) -> Index
         let range = UnknownRange::MemoryUse { of, low: MEMORY.0, high: MEMORY.1 };
         let measure = "set `memory.base` from container_memory_working_set_bytes";
         all.insert("guessed-memory".to_owned(), unknown(range, "a container that runs fits its limit", measure));
+    }
+    for component in tree.all("components").iter().filter(|own| own.get("sharding").is_some_and(Item::has_guess)) {
+        let name = &component.name;
+        let is_single = component.at(&["replication", "failover"]).is_some_and(|own| own.head() == "Manual");
+        if let Some(shards) = modulo_shards(scenario, name).filter(|shards| is_single && *shards > 1) {
+            let range = UnknownRange::Copies { of: name.clone(), low: 1, high: shards.into() };
+            let basis = "replication can be set up outside the configuration files";
+            let measure = "set its `replication` and `sharding`";
+            all.insert(format!("guessed-copies-{name}"), unknown(range, basis, measure));
+        }
     }
     all
 }

@@ -62,7 +62,7 @@ pub(crate) fn calibrate(
     let cpu = cpu.unwrap_or_default();
     let totals =
         simulation.as_ref().map(|run| reconcile(&recorded, &cpu, &loaded, run, &mut model)).unwrap_or_default();
-    unknown_ranges::add(&base, (evidence.telemetry, &recorded), &resolve, &mut model);
+    unknown_ranges::add(&base, (evidence.telemetry, &recorded), &resolve, simulation.as_ref(), &mut model);
     for (name, test) in tests {
         let draft = Source::new(source.name(), scenario_writer::draft(&base, &model)?);
         narrow(draft, folder, (name, test), &mut model, &|| on_run(0.5))?;

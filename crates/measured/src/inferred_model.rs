@@ -76,6 +76,8 @@ pub(crate) struct Service {
     /// The total cores that the service's replicas can use, or `None` if unlimited.
     pub(crate) cores: Option<f64>,
     pub(crate) is_event_loop: bool,
+    /// Whether its traces come from a JVM.
+    pub(crate) is_jvm: bool,
     /// Whether the service appears only in the client spans of its callers.
     pub(crate) is_dependency: bool,
     /// The kind of store that such a service is, if it is one.
@@ -276,6 +278,8 @@ pub(crate) struct Link {
     pub(crate) pool: Option<Pool>,
     /// Whether the caller may open a connection for each request, which traces do not show.
     pub(crate) may_reconnect: bool,
+    /// Whether the callee is a SQL database, and no span shows a transaction begin or end.
+    pub(crate) may_hide_transactions: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

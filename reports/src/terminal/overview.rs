@@ -144,7 +144,8 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
     };
     let ranges = Vec::from_iter(results.ranges().into_iter().map(range)).join(", ");
     if !ranges.is_empty() {
-        lines.extend(pen.labelled((BOLD, "RANGE"), &format!("across the unknowns: {ranges}"), INDENT, width));
+        let seeds = if results.replications == 1 { ", for this seed" } else { " and the replications" };
+        lines.extend(pen.labelled((BOLD, "RANGE"), &format!("across the unknowns{seeds}: {ranges}"), INDENT, width));
     }
     lines
 }

@@ -297,6 +297,22 @@ impl Step {
         }
     }
 
+    /// The same calls as [`Step::calls`], to change them.
+    pub(crate) fn calls_mut(&mut self) -> &mut [Call] {
+        match self {
+            Step::Call(call) | Step::Mirror(call) => std::slice::from_mut(call),
+            Step::All(calls) | Step::Any(calls) => calls,
+            Step::Balance(balanced) => &mut balanced.of,
+            Step::Quorum { of, .. }
+            | Step::Fallback { of, .. }
+            | Step::FallbackOn { of, .. }
+            | Step::Vote { of, .. }
+            | Step::Cascade { of, .. } => of,
+            Step::Work(_) | Step::RecordedWork | Step::Sleep(_) | Step::Predict { .. } | Step::Answer(_) => &mut [],
+            Step::Branch(_) | Step::ByDifficulty { .. } | Step::ByLength(_) | Step::Use(_) | Step::Fail(_) => &mut [],
+        }
+    }
+
     /// The path of the step's call at `index`, given the step's own `path`.
     pub fn path_of_call(&self, path: &str, index: usize) -> String {
         match self {

@@ -71,6 +71,33 @@ pub enum UnknownRange {
         /// The highest factor.
         high: f64,
     },
+    /// The fraction of the `Work` steps of some services that is CPU time. The others become `Sleep` steps.
+    CpuShare {
+        /// The services.
+        of: Vec<String>,
+        /// The lowest fraction.
+        low: f64,
+        /// The highest fraction, at most 1.
+        high: f64,
+    },
+    /// The fraction of a service's own time that is really spent in the services that it calls.
+    TimeIn {
+        /// The services that it calls, directly or through each other. Each gets the whole fraction, since any of them
+        /// could be the slow one.
+        of: Vec<String>,
+        /// The service that calls.
+        from: String,
+        /// The lowest fraction.
+        low: f64,
+        /// The highest fraction, at most 1.
+        high: f64,
+        /// Whether the caller's `Work` counts, and not only its `Sleep`. Default: false.
+        #[serde(default)]
+        takes_work: bool,
+        /// The part of that time that is CPU time in the services that are called, from 0 to 1. Default: 0.
+        #[serde(default)]
+        cpu_share: f64,
+    },
     /// The number of times in a row that each step which calls a service is run. The calls share its service time.
     Calls {
         /// The service that is called.
@@ -80,13 +107,14 @@ pub enum UnknownRange {
         /// The most calls.
         high: u32,
     },
-    /// The round trips with which each request of a service opens a connection, before it first calls another.
-    ConnectionSetup {
+    /// The round trips that each request of a service adds to its calls of another, such as to open a connection or a
+    /// transaction.
+    RoundTrips {
         /// The service that calls.
         from: String,
         /// The service that is called.
         to: String,
-        /// The fewest round trips. With 0, connections are reused.
+        /// The fewest round trips.
         low: u32,
         /// The most round trips.
         high: u32,
@@ -108,6 +136,15 @@ pub enum UnknownRange {
         low: f64,
         /// The highest fraction.
         high: f64,
+    },
+    /// The number of replicas that have each record of a `Database` with `Modulo` sharding. Any of them can serve it.
+    Copies {
+        /// The component. As it is written, it has one copy.
+        of: String,
+        /// The fewest copies.
+        low: u32,
+        /// The most copies.
+        high: u32,
     },
 }
 

@@ -68,6 +68,12 @@ impl Subject<'_> {
         concurrency_limits::groups(periods)
     }
 
+    /// The language of the process that traced the first request, or an empty text.
+    fn language(&self) -> &str {
+        let first = self.requests.first().map(|index| &self.traced.requests[*index]);
+        first.map_or("", |own| &self.traced.traces.processes()[own.process as usize].language)
+    }
+
     /// Converts a count per process to a count per replica.
     fn per_replica(&self, count: usize) -> usize {
         (count * self.processes).div_ceil(self.replicas)

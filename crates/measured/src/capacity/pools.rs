@@ -3,18 +3,22 @@
 use std::collections::BTreeSet;
 
 use models::component::Component;
+use telemetry::traces::{DatabaseAction, Protocol};
 
 use super::Subject;
 use super::concurrency_limits::Overlap;
 use crate::base_scenario::{Base, component_path};
 use crate::formatting::{count, percent};
 use crate::inferred_model::{Mark, Model, Pool};
+use crate::span_grouping::Call;
 
 /// The threshold for a warning that requests may hold a database connection during other calls. It is the fraction of
 /// requests that make another call between two database queries.
 const INTERRUPTED_MIN: f64 = 0.01;
 /// The languages whose frameworks, such as Django and Laravel, connect for each request by default.
 const RECONNECTING: [&str; 2] = ["python", "php"];
+/// Parts of the names that spans give to SQL databases.
+const SQL: [&str; 6] = ["postgres", "mysql", "mariadb", "mssql", "sql_server", "oracle"];
 
 /// Finds the base scenario's pool through which `caller` calls `callee`. Returns its name, its size, and whether that
 /// size is known rather than guessed.
@@ -28,6 +32,20 @@ fn configured<'a>(base: &Base<'a>, (caller, callee): (usize, usize)) -> Option<(
     };
     let path = format!("{}.{field}", component_path(name));
     Some((name, size, base.span(&path).is_none() || !base.is_unknown(&path)))
+}
+
+/// Whether the service's spans show SQL queries to `callee`, but no statement that begins or ends a transaction.
+fn may_hide_transactions(subject: &Subject<'_>, callee: usize) -> bool {
+    let calls = subject.requests.iter().flat_map(|index| &subject.traced.requests[*index].calls);
+    let service = |call: &Call| call.callee.map(|index| subject.traced.requests[index as usize].service as usize);
+    let actions = calls.filter(|call| service(call) == Some(callee)).filter_map(|call| {
+        match &subject.traced.operation(call.operation).protocol {
+            Protocol::Database { system, action, .. } if SQL.iter().any(|name| system.contains(name)) => Some(*action),
+            _ => None,
+        }
+    });
+    let actions = BTreeSet::from_iter(actions);
+    !actions.is_empty() && !actions.contains(&DatabaseAction::Begin) && !actions.contains(&DatabaseAction::End)
 }
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
@@ -81,11 +99,10 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
             );
             model.add_unknown(&caller, limit, "add the pool's size to its environment, or set `max` of a `Pool`");
         }
-        let first = subject.requests.first().map(|index| &subject.traced.requests[*index]);
-        let language = first.map_or("", |own| &subject.traced.traces.processes()[own.process as usize].language);
         if databases.contains(&callee) && ceiling.is_none() && configured.is_none_or(|pool| !pool.2) {
-            model.links.entry(link).or_default().may_reconnect = RECONNECTING.contains(&language);
+            model.links.entry(link).or_default().may_reconnect = RECONNECTING.contains(&subject.language());
         }
+        model.links.entry(link).or_default().may_hide_transactions = may_hide_transactions(subject, callee);
         let has_pool = configured.is_some() || size.is_some();
         report_interrupted(subject, callee, has_pool.then_some(&name), model);
         if has_pool {

@@ -61,6 +61,7 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
     }
     let service = &mut model.services[subject.service];
     service.is_event_loop = settings.is_some_and(|settings| settings.event_loop);
+    service.is_jvm = has_spans && subject.language() == "java";
     let limit = settings.and_then(|settings| settings.pod.cpu_limit).map(|limit| limit.as_milli() as f64 / 1e3);
     let mut cores = settings.and_then(|settings| settings.usable_cores());
     let path = service_path(&service.name);
@@ -116,7 +117,7 @@ fn concurrent<'a>(subject: &Subject<'a>, key: &dyn Fn(&Request) -> &'a str) -> u
 fn single_threaded(subject: &Subject<'_>) -> Option<(&'static str, bool)> {
     let request = &subject.traced.requests[*subject.requests.first()?];
     let scope = &subject.traced.operation(request.operation).scope;
-    match subject.traced.traces.processes()[request.process as usize].language.as_str() {
+    match subject.language() {
         "nodejs" => Some(("Node.js", true)),
         "python" => Some(("Python", ASYNC_SCOPES.iter().any(|name| scope.contains(name)))),
         "ruby" => Some(("Ruby", false)),

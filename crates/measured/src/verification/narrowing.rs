@@ -92,7 +92,14 @@ pub(crate) fn narrow(
 }
 
 fn is_narrowed(range: &UnknownRange) -> bool {
-    matches!(range, UnknownRange::HostCores { .. } | UnknownRange::Calls { .. } | UnknownRange::CpuTime { .. })
+    matches!(
+        range,
+        UnknownRange::HostCores { .. }
+            | UnknownRange::Calls { .. }
+            | UnknownRange::CpuTime { .. }
+            | UnknownRange::CpuShare { .. }
+            | UnknownRange::TimeIn { .. }
+    )
 }
 
 /// The percentage of requests that failed.

@@ -2,7 +2,7 @@
 
 use measured::{Agreement, Verdict};
 
-use crate::support::fixtures::telemetry::{SERVER, Traces, combined, counter, log, reply, span, traces};
+use crate::support::fixtures::telemetry::{SERVER, Traces, combined, counter, log, reply, series, span, traces};
 use crate::support::{Calibrated, SHOP, calibrate, configured, near};
 
 const COMPOSE: &str = r#"services:
@@ -101,8 +101,59 @@ fn cpu_usage_without_a_request_rate_is_not_a_service_time() {
 }
 
 #[test]
-fn queries_without_traces_get_a_range() {
+fn the_number_and_the_time_of_queries_without_traces_get_a_range() {
     let timed = log(10, 120, |_, time| combined(time, "GET /", 200, "0.050"));
     assert!(calibrate(&site(), &[&timed]).text().contains(r#"Calls(to: "db", low: 1, high: 30)"#));
-    assert!(!calibrate(&site(), &[&timed, &pages(true)]).text().contains("Calls("));
+    assert!(calibrate(&site(), &[&timed]).text().contains(r#"TimeIn(of: ["db"], from: "front""#));
+    let traced = calibrate(&site(), &[&timed, &pages(true)]);
+    assert!(!traced.text().contains("Calls(") && !traced.text().contains("TimeIn("));
+}
+
+#[test]
+fn a_pause_changes_neither_the_rate_nor_the_cpu_time() {
+    // There are no requests from 40 s to 85 s, and the metrics are scraped every 15 s.
+    let recording = traces(10, 75, |trace, start| {
+        let start = if start > 40_000.0 { start + 45_000.0 } else { start };
+        trace.root(start, start + 40.0);
+    });
+    let loaded = |seconds: f64| seconds.min(40.0) + (seconds - 85.0).max(0.0);
+    let cpu = series("container_cpu_usage_seconds_total", "name=front", |seconds| 0.2 * loaded(seconds));
+    let requests = series("http_requests_total", "job=front", |seconds| 10.0 * loaded(seconds));
+    for metrics in [vec![cpu.clone()], vec![cpu, requests]] {
+        let calibrated = calibrate(&SHOP.replace("\"shop\"", "\"front\""), &[&recording, &reply(&metrics)]);
+        near(calibrated.rate(), 10.0, 0.1);
+        near(total(&calibrated, "the CPU usage of front").1, 0.2, 0.08);
+        assert!(calibrated.result.totals.iter().all(|row| row.agreement == Agreement::Agrees));
+    }
+}
+
+#[test]
+fn what_neither_spans_nor_metrics_show_gets_a_range() {
+    let cpu = reply(&[counter("container_cpu_usage_seconds_total", "name=front", 0.1)]);
+    let timed = log(10, 120, |_, time| combined(time, "GET /", 200, "0.020"));
+    let [without, with] = [calibrate(&site(), &[&timed]), calibrate(&site(), &[&timed, &cpu])];
+    assert!(
+        calibrate(&site(), &[&pages(true)]).text().contains(r#"RoundTrips(from: "front", to: "db", low: 0, high: 4)"#)
+    );
+    let has_share =
+        |own: &Calibrated| own.text().lines().any(|line| line.contains("CpuShare(") && line.contains("front"));
+    assert!(has_share(&without) && !has_share(&with));
+}
+
+#[test]
+fn a_service_that_is_named_background_cpu_is_kept() {
+    let base = SHOP.replace("\"shop\"", "\"background-cpu\"");
+    let timed = log(10, 120, |_, time| combined(time, "GET /", 200, "0.050"));
+    assert_eq!(calibrate(&base, &[&timed]).services(), ["background-cpu"]);
+}
+
+#[test]
+fn a_pause_of_any_length_is_left_out_of_a_log() {
+    for pause in [45, 77, 200, 301] {
+        let lines = log(10, 120 + pause, |number, time| match number < 600 || number >= 600 + 10 * pause {
+            true => combined(time, "GET /", 200, "0.050"),
+            false => String::new(),
+        });
+        near(calibrate(&site(), &[&lines]).rate(), 10.0, 0.05);
+    }
 }

@@ -1,5 +1,7 @@
 //! Gives a range to the values that a recording leaves open, for the scenario's `unknowns`.
 
+mod unmeasured_callees;
+
 use std::collections::BTreeSet;
 
 use gameday_syntax::tree::Item;
@@ -7,8 +9,9 @@ use language::schema::{ServiceRole, Step, walk};
 use telemetry::{Resolver, Telemetry};
 
 use crate::base_scenario::{Base, Role};
+use crate::fit::Simulation;
 use crate::formatting::{percent, significant};
-use crate::inferred_model::{Body, Cpu, Model};
+use crate::inferred_model::{Body, Cpu, Model, Service};
 use crate::reconciliation::Recorded;
 
 /// The entries that calibration writes have names with this prefix, and a later calibration replaces them.
@@ -24,6 +27,12 @@ const PART_REQUESTS_MIN: f64 = 100.0;
 const QUERIES_MAX: u32 = 30;
 /// A connection to PostgreSQL takes this many round trips: TCP, the request for TLS, start-up, and two for SCRAM.
 const CONNECT_ROUND_TRIPS: u32 = 5;
+/// Drivers and pools send up to this many statements of their own for a transaction: a ping, `BEGIN`, `COMMIT` and a reset.
+const TRANSACTION_ROUND_TRIPS: u32 = 4;
+/// The lowest fraction of a request's own time that is CPU time, if no metric shows it.
+const CPU_SHARE_MIN: f64 = 0.1;
+/// The lowest factor on the CPU time of a busy JVM. Solr needed 0.7 times as much per request in overload as when calm.
+const BUSY_JVM: f64 = 0.7;
 /// CPU usage that requests do not explain gets a range from the first multiple of what they do, up to the second.
 const UNEXPLAINED: (f64, f64) = (1.2, 2.0);
 /// An allowance, in cores, for the CPU usage of a service without requests.
@@ -44,11 +53,16 @@ pub(crate) fn add(
     base: &Base<'_>,
     (telemetry, recorded): (&Telemetry, &Recorded),
     resolve: Resolver<'_>,
+    simulation: Option<&Simulation>,
     model: &mut Model,
 ) {
     let mut ranges = guessed_queries(base, model);
     ranges.extend(uncovered_cpu(model));
-    ranges.extend(connection_setups(model));
+    if can_scale(base) {
+        ranges.extend(simulation.iter().flat_map(|run| unmeasured_callees::entries(base, model, run)));
+        ranges.extend(unmeasured_cpu(model));
+    }
+    ranges.extend(round_trips(model));
     if model.endpoints.iter().any(|endpoint| endpoint.time.is_some()) && can_scale(base) {
         ranges.push(variation(cpu_spread(telemetry, recorded, resolve)));
     }
@@ -92,7 +106,8 @@ fn guessed_queries(base: &Base<'_>, model: &Model) -> Vec<Entry> {
     BTreeSet::from_iter(callees.filter(is_open)).into_iter().filter(|_| can_scale(base)).map(entry).collect()
 }
 
-/// A range for each service whose CPU metric covers only some of its processes, or shows more than its requests explain.
+/// A range for each service whose CPU metric covers only some of its processes, shows more than its requests explain,
+/// or is that of a JVM.
 fn uncovered_cpu(model: &Model) -> Vec<Entry> {
     let entries = model.services.iter().filter_map(|service| {
         let Cpu::Measured { cores, .. } = service.cpu else { return None };
@@ -106,12 +121,18 @@ fn uncovered_cpu(model: &Model) -> Vec<Entry> {
                 "it used more CPU than the spans of its requests explain",
                 "measure its CPU usage without traffic",
             ),
+            None if service.is_jvm => (
+                1.0,
+                "a JVM can need less CPU time per request at a higher load",
+                "measure its CPU usage at a higher load",
+            ),
             None => return None,
         };
+        let low = if service.is_jvm { BUSY_JVM } else { 1.0 };
         let name = Item::string(&service.name).compact();
         Some(Entry {
             name: format!("cpu-{}", service.name),
-            range: format!("CpuTime(of: {name}, low: 1.0, high: {:?})", significant(high, 2)),
+            range: format!("CpuTime(of: {name}, low: {low:?}, high: {:?})", significant(high, 2)),
             basis: basis.to_owned(),
             measure: measure.to_owned(),
         })
@@ -119,16 +140,41 @@ fn uncovered_cpu(model: &Model) -> Vec<Entry> {
     entries.collect()
 }
 
-fn connection_setups(model: &Model) -> impl Iterator<Item = Entry> {
-    model.links.iter().filter(|(_, link)| link.may_reconnect).map(|((from, to), _)| {
+/// One range for all services whose measured times are only assumed to be CPU time.
+fn unmeasured_cpu(model: &Model) -> Option<Entry> {
+    let is_open = |own: &&Service| own.cpu == Cpu::Unknown && own.used_cores > 0.0;
+    let names = Vec::from_iter(model.services.iter().filter(is_open).map(|own| Item::string(&own.name).compact()));
+    (!names.is_empty()).then(|| Entry {
+        name: "unmeasured-cpu".to_owned(),
+        range: format!("CpuShare(of: [{}], low: {CPU_SHARE_MIN:?}, high: 1.0)", names.join(", ")),
+        basis: "no metric shows whether their requests compute or wait".to_owned(),
+        measure: "container_cpu_usage_seconds_total would show this".to_owned(),
+    })
+}
+
+fn round_trips(model: &Model) -> impl Iterator<Item = Entry> {
+    model.links.iter().filter_map(|((from, to), link)| {
+        let (high, basis, measure) = match (link.may_reconnect, link.may_hide_transactions) {
+            (true, hides) => (
+                CONNECT_ROUND_TRIPS + if hides { TRANSACTION_ROUND_TRIPS } else { 0 },
+                "its framework may connect for each request, and no span shows that",
+                "count the connections and the statements in the database's log",
+            ),
+            (false, true) => (
+                TRANSACTION_ROUND_TRIPS,
+                "no span shows a transaction begin or end, or a pool check a connection",
+                "count the statements in the database's log",
+            ),
+            (false, false) => return None,
+        };
         let names = [from, to].map(|service| &model.services[*service].name);
         let [from, to] = names.map(|name| Item::string(name).compact());
-        Entry {
-            name: format!("connections-{}-{}", names[0], names[1]),
-            range: format!("ConnectionSetup(from: {from}, to: {to}, low: 0, high: {CONNECT_ROUND_TRIPS})"),
-            basis: "its framework may connect for each request, and no span shows that".to_owned(),
-            measure: "if it keeps its connections, as with Django's CONN_MAX_AGE, delete this entry".to_owned(),
-        }
+        Some(Entry {
+            name: format!("round-trips-{}-{}", names[0], names[1]),
+            range: format!("RoundTrips(from: {from}, to: {to}, low: 0, high: {high})"),
+            basis: basis.to_owned(),
+            measure: measure.to_owned(),
+        })
     })
 }
 

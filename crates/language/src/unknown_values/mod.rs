@@ -1,13 +1,18 @@
 //! Lists the values that an [unknown](crate::schema::Unknown) can take, and builds the scenario that has one of them.
 
+mod step_changes;
+
 use gameday_syntax::tree::Item;
+use models::component::Component;
+use models::component::database::shards::Sharding;
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
 
+use self::step_changes::{add_round_trips, edit_steps, move_time, scale_times, turn_into_waiting};
 use crate::inputs::Inputs;
-use crate::layout::each_call;
 use crate::schema::unknowns::UNKNOWNS;
-use crate::schema::{Call, Scenario, Step, UnknownRange, split_reference, walk};
+use crate::schema::{Scenario, Step, UnknownRange, split_reference};
+use crate::text::key;
 use crate::validate;
 
 /// The name of the node pool that stands for the one machine of a system.
@@ -18,8 +23,6 @@ const HOST_REQUEST_MILLI: u64 = 1;
 const STEPS: u32 = 32;
 /// A start-up time varies by this fraction to each side, so that the timers of replicas do not fall into step.
 const JITTER: f64 = 0.1;
-/// The endpoint that stands for one round trip of opening a connection.
-const HANDSHAKE: &str = "connection-setup";
 /// The number of services that a message names.
 const NAMED_MAX: usize = 3;
 
@@ -59,9 +62,14 @@ impl UnknownRange {
             UnknownRange::ServiceTime { .. } => "the factor on all service times".to_owned(),
             UnknownRange::CpuTime { of, .. } => format!("the factor on the CPU time of {of}"),
             UnknownRange::Calls { to, .. } => format!("the number of calls to {to} in a row"),
-            UnknownRange::ConnectionSetup { from, to, .. } => {
-                format!("the number of round trips with which a request of {from} connects to {to}")
+            UnknownRange::RoundTrips { from, to, .. } => {
+                format!("the number of extra round trips to {to} in a request of {from}")
             }
+            UnknownRange::CpuShare { of, .. } => format!("the fraction of the time in {} that is CPU time", names(of)),
+            UnknownRange::TimeIn { of, from, .. } => {
+                format!("the fraction of the time of {from} that is spent in {}", names(of))
+            }
+            UnknownRange::Copies { of, .. } => format!("the number of copies of each record in {of}"),
             UnknownRange::StartupTime { of, .. } => format!("the start-up time of {}", names(of)),
             UnknownRange::MemoryUse { of, .. } => format!("the fraction of the memory limit in use by {}", names(of)),
         }
@@ -72,12 +80,12 @@ impl UnknownRange {
         let counts = |best: u32, worst: u32| between(best.into(), worst.into(), &|value| format!("{value:.0}"));
         match self {
             UnknownRange::Setting { best, worst, .. } => settings_between(best, worst),
-            UnknownRange::HostCores { low, high } => counts(*high, *low),
-            UnknownRange::Calls { low, high, .. } | UnknownRange::ConnectionSetup { low, high, .. } => {
-                counts(*low, *high)
-            }
+            UnknownRange::HostCores { low, high } | UnknownRange::Copies { low, high, .. } => counts(*high, *low),
+            UnknownRange::Calls { low, high, .. } | UnknownRange::RoundTrips { low, high, .. } => counts(*low, *high),
             UnknownRange::ServiceTime { low, high }
             | UnknownRange::CpuTime { low, high, .. }
+            | UnknownRange::TimeIn { low, high, .. }
+            | UnknownRange::CpuShare { low, high, .. }
             | UnknownRange::MemoryUse { low, high, .. } => between(*low, *high, &rounded),
             UnknownRange::StartupTime { low, high, .. } => {
                 between(low.as_secs_f64(), high.as_secs_f64(), &|seconds| format!("{}s", rounded(seconds)))
@@ -88,7 +96,7 @@ impl UnknownRange {
     /// The words that put a limit on the value from the unfavourable side.
     pub fn limit_words(&self) -> &'static str {
         match self {
-            UnknownRange::HostCores { .. } => "at least",
+            UnknownRange::HostCores { .. } | UnknownRange::Copies { .. } => "at least",
             UnknownRange::Setting { .. } => "no worse than",
             _ => "at most",
         }
@@ -104,7 +112,16 @@ impl UnknownRange {
             }
             UnknownRange::ServiceTime { .. } => scale_times(scenario, None, number()?, true)?,
             UnknownRange::CpuTime { of, .. } => scale_times(scenario, Some(of), number()?, false)?,
-            UnknownRange::ConnectionSetup { from, to, .. } => add_handshakes(scenario, (from, to), number()? as usize),
+            UnknownRange::RoundTrips { from, to, .. } => add_round_trips(scenario, (from, to), number()? as usize),
+            UnknownRange::CpuShare { of, .. } => {
+                let share = number()?;
+                of.iter().filter(|_| share < 1.0).for_each(|name| turn_into_waiting(scenario, name, share));
+            }
+            UnknownRange::TimeIn { of, from, takes_work, cpu_share, .. } => match number()? {
+                0.0 => {}
+                share => move_time(scenario, (from, of), share, (*takes_work, *cpu_share))?,
+            },
+            UnknownRange::Copies { of, .. } => set_copies(scenario, of, number()? as u16)?,
             UnknownRange::StartupTime { of, .. } => {
                 let mean = value.parse::<SimDuration>().map_err(|error| error.to_string())?;
                 for (_, service) in scenario.services.iter_mut().filter(|(name, _)| of.contains(name)) {
@@ -162,28 +179,25 @@ pub fn assume(
     Ok((scenario, inputs))
 }
 
-/// Makes each endpoint of `from` that calls `to` first make `count` calls to it that take no time of their own.
-fn add_handshakes(scenario: &mut Scenario, (from, to): (&str, &str), count: usize) {
-    // A service that is called without the name of an endpoint cannot get another, so its queries stand in.
-    let mut is_bare = false;
-    each_call(scenario, &mut |_, called, _| is_bare |= called == to);
-    let called = if is_bare { to.to_owned() } else { format!("{to}/{HANDSHAKE}") };
-    let handshake = Call { to: called, times: 1, key: Default::default(), policies: Vec::new() };
-    let reaches = |step: &Step| {
-        let mut is_found = false;
-        walk("", std::slice::from_ref(step), &mut |_, own| {
-            is_found |= own.calls().iter().any(|call| split_reference(&call.to).0 == to);
-        });
-        is_found
-    };
-    for steps in scenario.services.get_mut(from).into_iter().flat_map(|own| own.endpoints.values_mut()) {
-        if let Some(first) = steps.iter().position(reaches) {
-            steps.splice(first..first, vec![Step::Call(handshake.clone()); count]);
-        }
+/// Merges the shards of a database, so that `copies` of its replicas have each record. If the replicas do not divide
+/// into groups of that size, there are fewer copies.
+fn set_copies(scenario: &mut Scenario, name: &str, copies: u16) -> Result<(), String> {
+    let shards =
+        modulo_shards(scenario, name).ok_or_else(|| format!("{name} is no `Database` with `Modulo` sharding"))?;
+    if let Some(copies) = (2..=copies).rfind(|copies| shards.is_multiple_of(*copies)) {
+        let settings = [
+            format!("sharding=Modulo(shards: {})", shards / copies),
+            "replication=Quorum(write: 1, read: 1)".to_owned(),
+        ];
+        *scenario = scenario.with(&settings.map(|setting| format!("components.{}.{setting}", key(name))))?;
     }
-    if let Some(callee) = scenario.services.get_mut(to).filter(|_| count > 0 && !is_bare) {
-        callee.endpoints.entry(HANDSHAKE.to_owned()).or_default();
-    }
+    Ok(())
+}
+
+/// The number of shards of a component, if it is a database with `Modulo` sharding.
+pub(crate) fn modulo_shards(scenario: &Scenario, name: &str) -> Option<u16> {
+    let Component::Database(database) = scenario.components.get(name)? else { return None };
+    if let Sharding::Modulo(modulo) = &database.sharding { Some(modulo.shards) } else { None }
 }
 
 fn names(services: &[String]) -> String {
@@ -232,57 +246,6 @@ fn settings_between(best: &str, worst: &str) -> Vec<String> {
     };
     let inner = values.get(1..values.len().saturating_sub(1)).unwrap_or_default();
     [&[best.to_owned()], inner, &[worst.to_owned()]].concat()
-}
-
-/// Calls `edit` for every list of steps in one service, or in all.
-fn edit_steps(scenario: &mut Scenario, service: Option<&String>, edit: &mut dyn FnMut(&mut Vec<Step>)) {
-    fn visit(steps: &mut Vec<Step>, edit: &mut dyn FnMut(&mut Vec<Step>)) {
-        for step in steps.iter_mut() {
-            match step {
-                Step::Branch(ways) | Step::ByDifficulty { ways, .. } => {
-                    ways.iter_mut().for_each(|way| visit(&mut way.steps, edit));
-                }
-                Step::ByLength(ways) => ways.iter_mut().for_each(|way| visit(&mut way.steps, edit)),
-                Step::Use(usage) => visit(&mut usage.steps, edit),
-                _ => {}
-            }
-        }
-        edit(steps);
-    }
-    let services = scenario.services.iter_mut().filter(|(name, _)| service.is_none_or(|wanted| wanted == *name));
-    services.flat_map(|(_, own)| own.endpoints.values_mut()).for_each(|steps| visit(steps, edit));
-}
-
-fn scale_times(scenario: &mut Scenario, service: Option<&String>, factor: f64, has_waits: bool) -> Result<(), String> {
-    let mut is_scaled = true;
-    edit_steps(scenario, service, &mut |steps| {
-        for step in steps {
-            is_scaled &= match step {
-                Step::Work(time) => scale(time, factor),
-                Step::Sleep(time) if has_waits => scale(time, factor),
-                step => *step != Step::RecordedWork,
-            };
-        }
-    });
-    is_scaled.then_some(()).ok_or_else(|| "times that are read from a file cannot be scaled".to_owned())
-}
-
-/// Multiplies the values of a distribution by `factor`. Returns false if that is not possible.
-fn scale(distribution: &mut Distribution, factor: f64) -> bool {
-    let times = match distribution {
-        Distribution::Constant(mean)
-        | Distribution::Exponential { mean }
-        | Distribution::LogNormal { mean, .. }
-        | Distribution::Gamma { mean, .. }
-        | Distribution::Weibull { mean, .. } => vec![mean],
-        Distribution::Uniform { low, high } => vec![low, high],
-        Distribution::Normal { mean, sd } => vec![mean, sd],
-        Distribution::Pareto { low, high, .. } => std::iter::once(low).chain(high).collect(),
-        Distribution::Mixture(parts) => return parts.iter_mut().all(|(_, part)| scale(part, factor)),
-        Distribution::Empirical { .. } => return false,
-    };
-    times.into_iter().for_each(|time| *time = time.scale(factor));
-    true
 }
 
 #[cfg(test)]
