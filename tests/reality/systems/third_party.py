@@ -10,6 +10,8 @@ from typing import Any
 Json = dict[str, Any]
 
 CAPACITY_SECONDS = 15
+# A period is short, so its range needs several seeds to cover chance.
+REPLICATIONS_MIN = 10
 # The key of each metric in a measurement, its key in `ranges`, and the factor from the one to the other.
 METRICS = [
     ("error_share", "error_rate", 100),
@@ -47,12 +49,14 @@ def predict_period(
     options = [
         *options,
         *(f"--set={override}" for override in overrides),
-        "--reps=auto",
+        f"--out={scenario.parent / 'run'}",
         "--no-report",
     ]
-    run = ask(gameday, "run", scenario, *options, f"--out={scenario.parent / 'run'}")
+    run = ask(gameday, "run", scenario, *options, "--reps=auto")
     if "error" in run:
         return run
+    if run["replications"] < REPLICATIONS_MIN:
+        run = ask(gameday, "run", scenario, *options, f"--reps={REPLICATIONS_MIN}")
     requests = run["workloads"]["customers"]
     estimate = {"error_rate": 100 * (1 - requests["ok_share"])}
     estimate |= {
