@@ -204,7 +204,10 @@ impl<'a> CapacityAnalysis<'a> {
     fn widen(&self, limit: &Limit, capacity: &mut Capacity) -> Result<Option<f64>, Halt> {
         let unit_rate = self.unit_rate(&limit.below);
         capacity.utilisation_bound = load_limit_range::utilisation_bound(self.system, &limit.below);
-        let Some(range) = load_limit_range::find(self.system, &self.grid, limit, unit_rate)? else { return Ok(None) };
+        // If the work stops here, the interval so far would leave out the unknowns.
+        let range = load_limit_range::find(self.system, &self.grid, limit, unit_rate)
+            .inspect_err(|_| (capacity.max_rate_low, capacity.max_rate_high) = (None, None))?;
+        let Some(range) = range else { return Ok(None) };
         let low = range.worst.as_ref().map(|worst| worst.below.factor.min(limit.low.unwrap_or(limit.below.factor)));
         let high = range.high.map(|high| high.max(limit.high.unwrap_or(limit.above.factor)));
         capacity.max_rate_low = Some(rounded(low.unwrap_or(0.0) * unit_rate));

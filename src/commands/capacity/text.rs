@@ -172,6 +172,7 @@ fn limit(capacity: &Capacity) -> String {
             let (interval, is_certain) = match (capacity.max_rate_low, capacity.max_rate_high) {
                 (Some(low), Some(high)) => (format!("{} to {}", number(low), number(high)), low >= capacity.rate),
                 (Some(low), None) => (format!("at least {}", number(low)), low >= capacity.rate),
+                _ if capacity.stopped_early => ("no interval yet".to_owned(), false),
                 _ => ("no interval: too few replications or requests".to_owned(), false),
             };
             let room = match headroom {
