@@ -22,6 +22,9 @@ const CPU_BOUND_SHARE: f64 = 0.5;
 const CORE_LOCK_SHARE: f64 = 0.7;
 /// The cores of a dependency explain an inferred lock if they allow at most this multiple of its throughput.
 const CORES_MARGIN: f64 = 1.25;
+/// A dependency's lock is uncertain if its measured CPU utilisation is at least this fraction of the lock's. Requests
+/// that share a core slow each other more than a queue for it would.
+const LIKE_CPU: f64 = 2.0 / 3.0;
 
 pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let groups = subject.groups(&|index, _| vec![subject.timelines[index].longest]);
@@ -42,7 +45,12 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > CORE_LOCK_SHARE);
     // Set aside a lock whose evidence is inconclusive, so that it is only reported. Do not even report it for a
     // CPU-bound service, whose cores already impose the same limit.
-    let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
+    let is_like_cpu = |lock: &Serialisation| match (&service.cpu, service.cores) {
+        (Cpu::Measured { cores: used, .. }, Some(cores)) => used / cores >= LIKE_CPU * lock.utilisation,
+        _ => false,
+    };
+    let uncertain =
+        lock.take_if(|lock| !lock.is_certain || subject.is_dependency && is_like_cpu(lock)).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
     let is_open = subject.is_dependency && service.cpu == Cpu::Unknown;
