@@ -98,6 +98,15 @@ pub enum UnknownRange {
         #[serde(default)]
         cpu_share: f64,
     },
+    /// A wait at the start of every request to some services, other than their probes.
+    WaitTime {
+        /// The services.
+        of: Vec<String>,
+        /// The shortest wait.
+        low: SimDuration,
+        /// The longest wait.
+        high: SimDuration,
+    },
     /// The number of times in a row that each step which calls a service is run. The calls share its service time.
     Calls {
         /// The service that is called.

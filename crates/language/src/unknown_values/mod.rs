@@ -8,7 +8,7 @@ use models::component::database::shards::Sharding;
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
 
-use self::step_changes::{add_round_trips, edit_steps, move_time, scale_times, turn_into_waiting};
+use self::step_changes::{add_round_trips, add_wait, edit_steps, move_time, scale_times, turn_into_waiting};
 use crate::inputs::Inputs;
 use crate::schema::unknowns::UNKNOWNS;
 use crate::schema::{Scenario, Step, UnknownRange, split_reference};
@@ -69,6 +69,7 @@ impl UnknownRange {
             UnknownRange::TimeIn { of, from, .. } => {
                 format!("the fraction of the time of {from} that is spent in {}", names(of))
             }
+            UnknownRange::WaitTime { of, .. } => format!("the time that a request waits in {}", names(of)),
             UnknownRange::Copies { of, .. } => format!("the number of copies of each record in {of}"),
             UnknownRange::StartupTime { of, .. } => format!("the start-up time of {}", names(of)),
             UnknownRange::MemoryUse { of, .. } => format!("the fraction of the memory limit in use by {}", names(of)),
@@ -87,7 +88,7 @@ impl UnknownRange {
             | UnknownRange::TimeIn { low, high, .. }
             | UnknownRange::CpuShare { low, high, .. }
             | UnknownRange::MemoryUse { low, high, .. } => between(*low, *high, &rounded),
-            UnknownRange::StartupTime { low, high, .. } => {
+            UnknownRange::StartupTime { low, high, .. } | UnknownRange::WaitTime { low, high, .. } => {
                 between(low.as_secs_f64(), high.as_secs_f64(), &|seconds| format!("{}s", rounded(seconds)))
             }
         }
@@ -121,6 +122,9 @@ impl UnknownRange {
                 0.0 => {}
                 share => move_time(scenario, (from, of), share, (*takes_work, *cpu_share))?,
             },
+            UnknownRange::WaitTime { of, .. } => {
+                add_wait(scenario, of, value.parse::<SimDuration>().map_err(|error| error.to_string())?);
+            }
             UnknownRange::Copies { of, .. } => set_copies(scenario, of, number()? as u16)?,
             UnknownRange::StartupTime { of, .. } => {
                 let mean = value.parse::<SimDuration>().map_err(|error| error.to_string())?;

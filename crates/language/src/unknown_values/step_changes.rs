@@ -1,5 +1,6 @@
 //! Changes the steps of a scenario's endpoints, to give an unknown a value.
 
+use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 
 use crate::layout::each_call;
@@ -103,6 +104,16 @@ fn redirect(
         }
     });
     is_found
+}
+
+/// Starts each endpoint of `services` with a wait, unless a probe calls it.
+pub(super) fn add_wait(scenario: &mut Scenario, services: &[String], wait: SimDuration) {
+    for (_, service) in scenario.services.iter_mut().filter(|(name, _)| services.contains(name)) {
+        let probed = Vec::from_iter(service.probed().map(|endpoint| endpoint.to_string()));
+        for (_, steps) in service.endpoints.iter_mut().filter(|(name, _)| !probed.contains(name)) {
+            steps.insert(0, Step::Sleep(Distribution::Constant(wait)));
+        }
+    }
 }
 
 /// Makes each `Work` step of `service` a `Sleep` in all but `share` of the requests. Two shorter steps in a row would

@@ -1,5 +1,7 @@
 //! Validates `unknowns`. The scenario must be valid at both ends of each range.
 
+use sim_core::SimDuration;
+
 use super::Check;
 use crate::schema::UnknownRange;
 use crate::text::key;
@@ -20,6 +22,7 @@ impl Check<'_> {
                 UnknownRange::CpuTime { of: one, .. } | UnknownRange::Calls { to: one, .. } => vec![one],
                 UnknownRange::RoundTrips { from, to, .. } => vec![from, to],
                 UnknownRange::CpuShare { of, .. }
+                | UnknownRange::WaitTime { of, .. }
                 | UnknownRange::StartupTime { of, .. }
                 | UnknownRange::MemoryUse { of, .. } => of.iter().collect(),
                 UnknownRange::TimeIn { of, from, .. } => of.iter().chain([from]).collect(),
@@ -39,6 +42,9 @@ impl Check<'_> {
                 UnknownRange::StartupTime { low, high, .. } => Some((low.as_secs_f64(), high.as_secs_f64())),
                 UnknownRange::RoundTrips { low, high, .. } => Some((f64::from(low.max(1)), f64::from(high))),
                 UnknownRange::TimeIn { low, high, .. } => Some((if low == 0.0 { high } else { low }, high)),
+                UnknownRange::WaitTime { low, high, .. } => {
+                    Some((if low == SimDuration::ZERO { high } else { low }.as_secs_f64(), high.as_secs_f64()))
+                }
                 UnknownRange::Setting { .. } => None,
             };
             if ends.is_some_and(|(low, high)| !(low > 0.0 && low <= high && high <= HIGH_MAX)) {

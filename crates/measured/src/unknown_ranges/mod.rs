@@ -31,6 +31,8 @@ const CONNECT_ROUND_TRIPS: u32 = 5;
 const TRANSACTION_ROUND_TRIPS: u32 = 4;
 /// The lowest fraction of a request's own time that is CPU time, if no metric shows it.
 const CPU_SHARE_MIN: f64 = 0.1;
+/// The same, if overlapping requests are slower.
+const CONTENDED_SHARE_MIN: f64 = 0.5;
 /// The lowest factor on the CPU time of a busy JVM. Solr needed 0.7 times as much per request in overload as when calm.
 const BUSY_JVM: f64 = 0.7;
 /// CPU usage that requests do not explain gets a range from the first multiple of what they do, up to the second.
@@ -140,15 +142,21 @@ fn uncovered_cpu(model: &Model) -> Vec<Entry> {
     entries.collect()
 }
 
-/// One range for all services whose measured times are only assumed to be CPU time.
-fn unmeasured_cpu(model: &Model) -> Option<Entry> {
-    let is_open = |own: &&Service| own.cpu == Cpu::Unknown && own.used_cores > 0.0;
-    let names = Vec::from_iter(model.services.iter().filter(is_open).map(|own| Item::string(&own.name).compact()));
-    (!names.is_empty()).then(|| Entry {
-        name: "unmeasured-cpu".to_owned(),
-        range: format!("CpuShare(of: [{}], low: {CPU_SHARE_MIN:?}, high: 1.0)", names.join(", ")),
-        basis: "no metric shows whether their requests compute or wait".to_owned(),
-        measure: "container_cpu_usage_seconds_total would show this".to_owned(),
+/// Ranges for the services whose measured times are only assumed to be CPU time. There is a narrower one for the
+/// untraced dependencies whose requests slowed each other down.
+fn unmeasured_cpu(model: &Model) -> impl Iterator<Item = Entry> {
+    let kinds =
+        [("unmeasured-cpu", Cpu::Unknown, CPU_SHARE_MIN), ("contended-cpu", Cpu::Saturating, CONTENDED_SHARE_MIN)];
+    kinds.into_iter().filter_map(|(name, cpu, low)| {
+        let is_open =
+            |own: &&Service| own.cpu == cpu && own.used_cores > 0.0 && (cpu == Cpu::Unknown || own.is_dependency);
+        let names = Vec::from_iter(model.services.iter().filter(is_open).map(|own| Item::string(&own.name).compact()));
+        (!names.is_empty()).then(|| Entry {
+            name: name.to_owned(),
+            range: format!("CpuShare(of: [{}], low: {low:?}, high: 1.0)", names.join(", ")),
+            basis: "no metric shows whether their requests compute or wait".to_owned(),
+            measure: "container_cpu_usage_seconds_total would show this".to_owned(),
+        })
     })
 }
 

@@ -1,26 +1,31 @@
 //! Gives a range to the time in callees that nothing measures.
 //!
 //! For example, a log shows that a request to `web` takes 40 ms. The fit leaves its database the guessed 2 ms, but the
-//! database may as well take 36 ms, which matters once it is slow or busy.
+//! database may as well take 36 ms, which matters once it is slow or busy. No latency bounds the time of
+//! a queue's consumer, so its only bound is that it kept up.
 
 use std::collections::BTreeSet;
 
 use gameday_syntax::tree::Item;
 use language::layout::{Caller, each_call};
 use language::schema::ServiceRole;
+use models::component::Component;
 
 use super::Entry;
 use crate::base_scenario::Base;
-use crate::fit::Simulation;
-use crate::formatting::significant;
+use crate::fit::{Simulated, Simulation};
+use crate::formatting::{duration, significant};
 use crate::inferred_model::{Cpu, Model};
 
 /// The highest fraction of a request's time that is spent in a callee.
 const SHARE_MAX: f64 = 0.9;
-/// A callee used at most this fraction of its cores in the recording, or the latency would not have been calm.
+/// In a calm recording, a service used at most this fraction of its cores and workers.
 const UTILISATION_MAX: f64 = 0.6;
+/// The longest time that a consumer waits for each message, in seconds.
+const WAIT_MAX_S: f64 = 2.0;
 
-/// A range for each untraced service whose measured latency includes that of such callees.
+/// A range for each untraced service whose measured latency includes that of such callees, and for each consumer
+/// whose time is a guess.
 pub(super) fn entries(base: &Base<'_>, model: &Model, simulation: &Simulation) -> Vec<Entry> {
     let by_service = model.by_service();
     let guessed = guessed_services(base, model, &by_service);
@@ -47,7 +52,41 @@ pub(super) fn entries(base: &Base<'_>, model: &Model, simulation: &Simulation) -
             measure: "traces would show this".to_owned(),
         })
     };
-    by_service.iter().enumerate().filter_map(entry).collect()
+    let mut entries = Vec::from_iter(by_service.iter().enumerate().filter_map(entry));
+    // The latency of a measured caller bounds the time of its callees.
+    let measured = (0..by_service.len()).filter(|service| !guessed.contains(service) && !base.is_consumer(*service));
+    let bounded = BTreeSet::from_iter(measured.flat_map(|caller| reached(base, caller, &guessed)));
+    for consumer in guessed.iter().copied().filter(|service| base.is_consumer(*service)) {
+        let mut services = &reached(base, consumer, &guessed) - &bounded;
+        services.insert(consumer);
+        let runs = by_service[consumer].iter().filter_map(|index| simulation.endpoints.get(&model.reference(*index)));
+        let Some(seconds) = longest_wait(base, consumer, &Vec::from_iter(runs), simulation.seconds) else { continue };
+        let (of, high) = (Vec::from_iter(services.iter().map(name)).join(", "), seconds / services.len() as f64);
+        entries.push(Entry {
+            name: format!("consumer-{}", model.services[consumer].name),
+            range: format!(r#"WaitTime(of: [{of}], low: "0s", high: "{}")"#, duration(high)),
+            basis: "nothing measures how long a message takes, but the consumers kept up".to_owned(),
+            measure: "traces of the consumers would show this".to_owned(),
+        });
+    }
+    entries
+}
+
+/// The seconds that `consumer` could take longer for each message, and still keep up with the recorded rate.
+fn longest_wait(base: &Base<'_>, consumer: usize, runs: &[&Simulated], seconds: f64) -> Option<f64> {
+    let service = base.service(consumer)?;
+    let replicas = f64::from(service.replica_count());
+    let queues = base.queues().filter(|(_, to)| base.scenario.resolve(to).is_some_and(|(own, _)| own == consumer));
+    let deliveries = queues.map(|(name, _)| match &base.scenario.components[name] {
+        Component::Queue(queue) if queue.prefetch > 0 => replicas * f64::from(queue.prefetch),
+        Component::Stream(stream) => f64::from(stream.partitions),
+        _ => f64::INFINITY,
+    });
+    let workers = service.workers.map_or(f64::INFINITY, |workers| replicas * f64::from(workers));
+    let rate = Some(runs.iter().map(|run| run.attempts).sum::<f64>() / seconds).filter(|rate| *rate > 0.0)?;
+    let busy = runs.iter().map(|run| run.attempts * run.own.mean()).sum::<f64>() / seconds;
+    let spare = UTILISATION_MAX * workers.min(deliveries.sum()) - busy;
+    Some((spare / rate).min(WAIT_MAX_S)).filter(|wait| *wait > 0.0)
 }
 
 /// The services whose latency is a guess. Caches and brokers are left out, because their commands take microseconds.

@@ -157,3 +157,22 @@ fn a_pause_of_any_length_is_left_out_of_a_log() {
         near(calibrate(&site(), &[&lines]).rate(), 10.0, 0.05);
     }
 }
+
+#[test]
+fn a_consumer_that_nothing_measures_may_be_as_slow_as_keeping_up_allows() {
+    let base = r#"Scenario(name: "jobs", duration: "1min", components: { "jobs": Queue(to: "worker/request") }, services: {
+  "front": (workers: None, endpoints: { "request": [
+    Work("2ms"), // guess
+    Use(of: "jobs"),
+  ] }),
+  "worker": (replicas: 2, workers: 2, endpoints: { "request": [
+    Work("10ms"), // guess
+  ] }),
+}, workloads: {
+  "customers": (to: "front", rate: "10/s"), // guess
+})"#;
+    let calibrated = calibrate(base, &[&log(10, 120, |_, time| combined(time, "GET /", 200, "0.020"))]);
+    // Four workers that are 60% busy with 10 messages per second take 240 ms for each.
+    let high = calibrated.text().split(r#"WaitTime(of: ["worker"], low: "0s", high: ""#).nth(1).unwrap();
+    near(high.split("ms").next().unwrap().parse().unwrap(), 230.0, 0.03);
+}
