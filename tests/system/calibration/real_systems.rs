@@ -186,5 +186,5 @@ fn no_measured_bad_day_of_a_third_party_system_passes() {
             bad_days += usize::from(is_bad);
         }
     }
-    assert!(bad_days >= 3, "the recordings are missing");
+    assert!(bad_days >= 10, "the recordings are missing");
 }
