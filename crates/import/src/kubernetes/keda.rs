@@ -14,6 +14,8 @@ use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
 const KEDA: &str = "KEDA";
+/// The default target of a Redis Streams trigger.
+const STREAM_TARGET: u32 = 5;
 
 /// The KEDA triggers that measure a backlog, as (trigger type, key that sets the target value, default target value).
 const QUEUES: &[(&str, &str, u32)] = &[
@@ -23,7 +25,6 @@ const QUEUES: &[(&str, &str, u32)] = &[
     ("redis", "listLength", 5),
     ("redis-cluster", "listLength", 5),
     ("redis-sentinel", "listLength", 5),
-    ("redis-streams", "pendingEntriesCount", 5),
     ("aws-sqs-queue", "queueLength", 5),
     ("azure-queue", "queueLength", 5),
     ("azure-servicebus", "messageCount", 5),
@@ -101,8 +102,12 @@ fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetai
     }
     let queried = metadata.key("query").peek().filter(|_| kind == "prometheus").and_then(measured);
     let (name, value) = match (QUEUES.iter().find(|(name, ..)| *name == kind), queried) {
+        _ if kind.starts_with("redis") && kind.ends_with("-streams") => {
+            let (name, key) = stream_metric(metadata);
+            (name, amount(metadata.key(key))?.unwrap_or_else(|| STREAM_TARGET.to_string()))
+        }
         (Some((_, key, default)), _) if is_length(metadata.key("mode")) => {
-            let keys = [*key, "queueLength", "subscriptionSize", "lagCount", "streamLength"];
+            let keys = [*key, "queueLength", "subscriptionSize"];
             let given = keys.iter().map(|key| metadata.key(key)).find(|node| !node.is_null());
             only(metadata.key("excludeUnacknowledged"), "false", "the backlog includes the messages in progress");
             only(metadata.key("scaleOnInFlight"), "true", "the backlog includes the messages in progress");
@@ -127,6 +132,17 @@ fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetai
         metric.target.value = metric.target.average_value.take();
     }
     Ok(metric)
+}
+
+/// The metric of a Redis Streams trigger, and the key of its target (`redis_streams_scaler.go`). With a consumer group
+/// and no `lagCount`, it is XPENDING. That counts only the messages that consumers hold, so a backlog adds no pod.
+fn stream_metric(metadata: &Node) -> (&'static str, &'static str) {
+    let has_group = metadata.key("consumerGroup").text().is_some_and(|name| !name.is_empty());
+    match (has_group, metadata.key("lagCount").text().is_some_and(|count| count != "0")) {
+        (true, true) => ("queue_length", "lagCount"),
+        (true, false) => ("requests_in_flight", "pendingEntriesCount"),
+        (false, _) => ("queue_length", "streamLength"),
+    }
 }
 
 fn is_resource(kind: &str) -> bool {

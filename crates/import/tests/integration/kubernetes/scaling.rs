@@ -165,3 +165,24 @@ fn keda_trigger_measures_the_store_that_matches_its_trigger_type() {
     assert_eq!(queue("rabbitmq", ""), (String::new(), true));
     assert!(queue("redis", "{ name: OTHER_URL, value: 'redis://other.example.com' }").1);
 }
+
+#[test]
+fn a_redis_stream_backlog_adds_pods_only_with_a_lag_count() {
+    let address = "env: [{ name: QUEUE_URL, value: 'redis://redis:6379' }]";
+    let most_pods = |kind: &str, target: &str| {
+        let trigger = format!("{{ type: {kind}, metadata: {{ stream: jobs, consumerGroup: g, {target}: '10' }} }}");
+        let imported = manifests(&[
+            &deployment("api", "", "", address),
+            &load_balancer(),
+            &deployment("worker", "", "", address),
+            &deployment("redis", "", "", "").replace("example/redis:1", "redis:7"),
+            &object("v1", "Service", "redis", "spec: { selector: { app: redis }, ports: [{ port: 6379 }] }"),
+            &scaled_object("worker", &format!("minReplicaCount: 1, maxReplicaCount: 8, triggers: [{trigger}]")),
+        ]);
+        let slow = [r#"services.worker.endpoints.request=[Sleep("2s")]"#, "duration=3min"];
+        metric(&imported.run(&slow), "service", "worker", "replicas.desired.max")
+    };
+    assert_eq!(most_pods("redis-streams", "lagCount"), 8.0);
+    assert_eq!(most_pods("redis-cluster-streams", "lagCount"), 8.0);
+    assert_eq!(most_pods("redis-streams", "pendingEntriesCount"), 1.0);
+}
