@@ -1,7 +1,7 @@
 //! The defaults and annotations of ingress-nginx 1.15 (`config.go`, `template.go` and `balancer.lua`).
 //!
-//! Every request is assumed to be idempotent, so it can be retried on the next upstream. Like the controller, the
-//! importer replaces an invalid annotation with its default, but it also reports the annotation.
+//! Every HTTP request is assumed to be idempotent, so it can be retried on the next upstream. The importer replaces an
+//! invalid annotation with its default, and reports what the controller does with it.
 
 use crate::system::{Algorithm, Backend, Balancing, ConnectionPool, RateLimit, RetryOn, RetryPolicy, RouteRule};
 use crate::value_origin::Sourced;
@@ -11,6 +11,8 @@ pub(super) const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 const PRODUCT: &str = "ingress-nginx";
 /// The number of attempts to use for `proxy-next-upstream-tries: 0`, which means unlimited.
 const TRIES_MAX: u32 = 10;
+/// The annotations for which an invalid value makes the controller reject the Ingress (`ratelimit/main.go`).
+const VALIDATED: [&str; 3] = ["limit-rps", "limit-rpm", "limit-connections"];
 
 /// The annotations of an Ingress, with the controller's ConfigMap as a fallback.
 pub(super) struct Settings<'a> {
@@ -32,7 +34,9 @@ impl Settings<'_> {
         let node = self.get(name);
         let number = node.peek()?.parse().ok();
         if number.is_none() {
-            node.omit("ingress-nginx ignores it, because it is not a whole number without a unit");
+            let is_rejected = VALIDATED.contains(&name) && !self.annotations.key(&format!("{PREFIX}{name}")).is_null();
+            let effect = if is_rejected { "rejects the whole Ingress" } else { "ignores it" };
+            node.omit(format!("ingress-nginx {effect}, because it is not a whole number without a unit"));
         }
         number.map(|number| node.sourced(number))
     }
@@ -52,7 +56,10 @@ impl Settings<'_> {
 
     pub(super) fn apply(&self, rule: &mut RouteRule) {
         rule.attempt_timeout = Some(self.number_or("proxy-read-timeout", 60).map(f64::from));
-        rule.retry = Some(self.next_upstream());
+        let protocol = self.get("backend-protocol");
+        let upgrades = protocol.text().map(|name| protocol.sourced(name.to_ascii_uppercase().starts_with("GRPC")));
+        let is_grpc = upgrades.as_ref().is_some_and(|own| own.value);
+        rule.retry = Some(if is_grpc { self.grpc_retries() } else { self.next_upstream() });
         rule.client_concurrency = self.limit("limit-connections");
         for (name, is_per_minute) in [("limit-rps", false), ("limit-rpm", true)] {
             let Some(requests) = self.limit(name) else { continue };
@@ -61,8 +68,6 @@ impl Settings<'_> {
             let burst = self.number_or("limit-burst-multiplier", 5).map(|factor| factor.saturating_mul(requests.value));
             rule.rate_limits.push(RateLimit { requests, is_per_minute, burst });
         }
-        let protocol = self.get("backend-protocol");
-        let upgrades = protocol.text().map(|name| protocol.sourced(name.to_ascii_uppercase().starts_with("GRPC")));
         let seconds = |name, default| self.limit(name).unwrap_or(Sourced::default_of(PRODUCT, default)).map(f64::from);
         let pool = ConnectionPool {
             connect_timeout: Some(seconds("proxy-connect-timeout", 5)),
@@ -83,8 +88,31 @@ impl Settings<'_> {
         }
     }
 
-    /// Reads the retry policy from `proxy-next-upstream`. A retry may go to a pod that has already been tried, as in
-    /// ingress-nginx.
+    /// The retry policy of a gRPC backend. The controller never sets `grpc_next_upstream`, so nginx's defaults apply.
+    /// Every gRPC request is a POST, which is not retried once it is sent.
+    fn grpc_retries(&self) -> RetryPolicy {
+        for name in ["proxy-next-upstream", "proxy-next-upstream-tries", "proxy-next-upstream-timeout"] {
+            let own = self.annotations.key(&format!("{PREFIX}{name}"));
+            own.omit("ingress-nginx does not apply it to a gRPC backend");
+        }
+        RetryPolicy {
+            is_idempotent_only: false,
+            retries: Sourced::default_of(PRODUCT, TRIES_MAX - 1),
+            on: vec![Sourced::default_of(PRODUCT, RetryOn::ConnectFailure)],
+            backoff: Sourced::default_of(PRODUCT, 0.0),
+            backoff_max: None,
+            has_jitter: false,
+            avoids_tried: self.avoids_tried(),
+        }
+    }
+
+    /// Whether a retry skips the pods that were tried. Only the balancer `ewma` does that (`ewma.lua`).
+    fn avoids_tried(&self) -> Sourced<bool> {
+        let ewma = self.balancing().algorithm.filter(|own| matches!(own.value, Algorithm::PeakEwma));
+        ewma.map_or(Sourced::default_of(PRODUCT, false), |own| own.with(true))
+    }
+
+    /// Reads the retry policy from `proxy-next-upstream`.
     fn next_upstream(&self) -> RetryPolicy {
         let node = self.get("proxy-next-upstream");
         let words: Vec<&str> = node.text().unwrap_or("error timeout").split_whitespace().collect();
@@ -115,7 +143,7 @@ impl Settings<'_> {
             backoff: Sourced::default_of(PRODUCT, 0.0),
             backoff_max: None,
             has_jitter: false,
-            avoids_tried: Sourced::default_of(PRODUCT, false),
+            avoids_tried: self.avoids_tried(),
         }
     }
 

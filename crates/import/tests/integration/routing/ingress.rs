@@ -180,3 +180,26 @@ fn settings_of_a_service_are_reported_unless_they_are_defaults() {
     let reported = with("sessionAffinity: ClientIP, externalTrafficPolicy: Local, ports: [{ port: 80 }]");
     assert_eq!(omitted(&reported), ["spec.sessionAffinity", "spec.externalTrafficPolicy"]);
 }
+
+#[test]
+fn ingress_nginx_retries_a_grpc_request_only_if_it_cannot_connect() {
+    let statuses = "proxy-next-upstream: error timeout http_500 http_503 non_idempotent";
+    let imported = nginx(&["backend-protocol: GRPC", statuses]);
+    assert_eq!(omitted(&imported).len(), 1);
+    let errors = [r#"faults=[(what: Errors("20%"), target: (service: "api"), when: At("0s"))]"#];
+    assert_about(failed(&run(&imported, &errors)), 20.0);
+    let refusing = ["services.api.replicas=None", "services.api.groups=[(replicas: 1, down: true), (replicas: 1)]"];
+    assert_eq!(failed(&run(&imported, &refusing)), 0.0);
+}
+
+#[test]
+fn only_the_ewma_balancer_retries_on_another_pod() {
+    assert_has(&nginx(&["load-balance: ewma"]), "elsewhere: true");
+    assert!(!nginx(&["load-balance: round_robin"]).text.contains("elsewhere"));
+}
+
+#[test]
+fn an_invalid_rate_limit_is_reported_as_rejecting_the_ingress() {
+    assert!(nginx(&["limit-rps: 10r/s"]).text.contains("rejects the whole Ingress"));
+    assert!(nginx(&["proxy-read-timeout: 1s"]).text.contains("ignores it"));
+}
