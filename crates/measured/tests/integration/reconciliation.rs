@@ -160,7 +160,9 @@ fn a_pause_of_any_length_is_left_out_of_a_log() {
 
 #[test]
 fn a_consumer_that_nothing_measures_may_be_as_slow_as_keeping_up_allows() {
-    let base = r#"Scenario(name: "jobs", duration: "1min", components: { "jobs": Queue(to: "worker/request") }, services: {
+    let base = r#"Scenario(name: "jobs", duration: "1min", components: {
+  "jobs": Queue(to: "worker/request", prefetch: 8),
+}, services: {
   "front": (workers: None, endpoints: { "request": [
     Work("2ms"), // guess
     Use(of: "jobs"),
