@@ -145,6 +145,10 @@ fn measurements_saved_as_assumptions_are_applied_to_a_later_import() {
     scratch.code_and_output(&["import", "shop.yaml", "--assume", "a.ron", "--out", "two.ron"]);
     let digest = |file: &str| json(&scratch, &format!("run {file} --no-report")).1["digest"].clone();
     assert!(digest("one.ron").is_string() && digest("one.ron") == digest("two.ron"), "{}", scratch.read("a.ron"));
+    let ranges = |file: &str| {
+        Vec::from_iter(scratch.read(file).lines().filter(|own| own.contains("range:")).map(|own| own.trim().to_owned()))
+    };
+    assert!(!ranges("one.ron").is_empty() && ranges("one.ron") == ranges("two.ron"), "{}", scratch.read("two.ron"));
 }
 
 #[test]

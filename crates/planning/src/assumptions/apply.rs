@@ -26,7 +26,7 @@ pub(super) fn apply(assumptions: &Assumptions, mut scenario: Item) -> Assumed {
     rename_workloads(&mut scenario, &names);
     for section in assumed.members() {
         match section.name.as_str() {
-            "expect" => {}
+            "expect" | "unknowns" => {}
             "nodes" if scenario.all("nodes").iter().all(Item::has_guess) => replace_nodes(&mut scenario, section),
             "services" | "components" | "workloads" => merge.entries(scenario.entry(&section.name, "{}"), section),
             _ => merge.member(&mut scenario, section, ""),
@@ -34,6 +34,7 @@ pub(super) fn apply(assumptions: &Assumptions, mut scenario: Item) -> Assumed {
     }
     checks(&mut scenario, assumed.all("expect"));
     merge.remove_unused(&mut scenario, &before, assumed);
+    assumed.all("unknowns").iter().for_each(|own| merge.unknown(&mut scenario, own));
     let added = scenario.all("services").iter().filter(|service| before.at(&["services", &service.name]).is_none());
     Assumed { added: added.map(|service| service.name.clone()).collect(), text: scenario.file(), unused: merge.unused }
 }
@@ -57,6 +58,28 @@ impl Merge<'_> {
                 }
                 _ => self.member(target, assumed, &section.name),
             }
+        }
+    }
+
+    /// Sets an entry of `unknowns`, for those of its services that the scenario has.
+    fn unknown(&mut self, scenario: &mut Item, assumed: &Item) {
+        let exists = |name: &Item| {
+            let is_in = |section, name: &str| scenario.at(&[section, name]).is_some();
+            name.as_string().is_none_or(|name| is_in("services", &name) || is_in("components", &name))
+        };
+        let mut own = assumed.clone();
+        let fields = own.at_mut(&["range"]).into_iter().flat_map(Item::members_in_place);
+        let applies = fields.filter(|field| ["of", "from", "to"].contains(&field.name.as_str())).all(|field| {
+            if field.bracket().is_none() {
+                return exists(field);
+            }
+            field.members_mut().retain(exists);
+            !field.members().is_empty()
+        });
+        if applies {
+            scenario.entry("unknowns", "{}").set(&assumed.name, own);
+        } else {
+            self.note(assumed, &format!("unknowns.{}", key(&assumed.name)), "the configuration lacks its service");
         }
     }
 

@@ -14,7 +14,7 @@ pub(super) fn extract(imported: &Item, calibrated: &Item) -> String {
     for section in calibrated.members().iter().filter(|section| SECTIONS.contains(&section.name.as_str())) {
         let own = match (section.name.as_str(), imported.get(&section.name)) {
             ("expect", Some(old)) => new_checks(old, section),
-            ("calibration", _) | (_, None) => Some(section.clone()),
+            ("calibration" | "unknowns", _) | (_, None) => Some(section.clone()),
             (_, Some(old)) => difference(old, section),
         };
         own.into_iter().for_each(|own| root.set(&section.name, own));

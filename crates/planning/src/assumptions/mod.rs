@@ -14,7 +14,7 @@ use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 pub(crate) use self::apply::references_in;
 
 /// The allowed top-level fields of an assumptions file.
-const SECTIONS: [&str; 12] = [
+const SECTIONS: [&str; 13] = [
     "workloads",
     "services",
     "components",
@@ -27,6 +27,7 @@ const SECTIONS: [&str; 12] = [
     "duration",
     "warm_up",
     "calibration",
+    "unknowns",
 ];
 /// The fields of a workload that describe its traffic.
 pub(crate) const TRAFFIC: [&str; 8] = ["rate", "arrivals", "users", "clients", "visit", "keys", "from", "origins"];
