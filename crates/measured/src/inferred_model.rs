@@ -91,6 +91,8 @@ pub(crate) struct Service {
     /// The fraction by which the assumed CPU time is reduced because it is inconsistent with the measured latency.
     pub(crate) refuted_cpu: f64,
     pub(crate) lock: Option<Lock>,
+    /// A lock for which the evidence is inconclusive.
+    pub(crate) possible_lock: Option<Lock>,
     /// The service's request rate according to logs or metrics. Set only if its callers have no traces.
     pub(crate) counted_rate: Option<f64>,
     /// The multiplier on calls from untraced callers to this service, fitted so that it receives its measured request

@@ -258,3 +258,12 @@ fn time_that_may_be_the_database_s_does_not_pass_a_slow_database() {
     let chain = Scratch::new("unknowns-time-chain", "s.ron", &chain.replace(r#"["db"]"#, r#"["db", "disk"]"#));
     assert!(chain.expect(0, "run s.ron --no-report").contains("INCONCLUSIVE"));
 }
+
+#[test]
+fn a_possible_lock_limits_the_throughput() {
+    // At 60 req/s, a lock that is held for more than 55% of 30 ms is saturated.
+    let scratch = scratch("lock", r#"LockShare(of: "web", low: 0.0, high: 1.0, holders: 1, shared: true)"#);
+    let (verdict, message) = run(&scratch, "");
+    assert!(verdict == "inconclusive" && message.contains("holds a lock is at most 0."), "{message}");
+    assert_eq!(run(&scratch, "--set workloads.users.rate=20/s").0, "pass");
+}

@@ -98,6 +98,20 @@ pub enum UnknownRange {
         #[serde(default)]
         cpu_share: f64,
     },
+    /// The fraction of a service's own time for which a request holds a lock.
+    LockShare {
+        /// The service.
+        of: String,
+        /// The lowest fraction.
+        low: f64,
+        /// The highest fraction, at most 1.
+        high: f64,
+        /// The number of requests that can hold the lock together.
+        holders: u32,
+        /// Whether all replicas share one lock. Default: false.
+        #[serde(default)]
+        shared: bool,
+    },
     /// A wait at the start of every request to some services, other than their probes.
     WaitTime {
         /// The services.

@@ -3,12 +3,12 @@
 mod step_changes;
 
 use gameday_syntax::tree::Item;
-use models::component::Component;
 use models::component::database::shards::Sharding;
+use models::component::{Component, Lock};
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
 
-use self::step_changes::{add_round_trips, add_wait, edit_steps, move_time, scale_times, turn_into_waiting};
+use self::step_changes::{add_round_trips, add_wait, edit_steps, hold_lock, move_time, scale_times, turn_into_waiting};
 use crate::inputs::Inputs;
 use crate::schema::unknowns::UNKNOWNS;
 use crate::schema::{Scenario, Step, UnknownRange, split_reference};
@@ -69,6 +69,7 @@ impl UnknownRange {
             UnknownRange::TimeIn { of, from, .. } => {
                 format!("the fraction of the time of {from} that is spent in {}", names(of))
             }
+            UnknownRange::LockShare { of, .. } => format!("the fraction of the time in {of} that holds a lock"),
             UnknownRange::WaitTime { of, .. } => format!("the time that a request waits in {}", names(of)),
             UnknownRange::Copies { of, .. } => format!("the number of copies of each record in {of}"),
             UnknownRange::StartupTime { of, .. } => format!("the start-up time of {}", names(of)),
@@ -86,6 +87,7 @@ impl UnknownRange {
             UnknownRange::ServiceTime { low, high }
             | UnknownRange::CpuTime { low, high, .. }
             | UnknownRange::TimeIn { low, high, .. }
+            | UnknownRange::LockShare { low, high, .. }
             | UnknownRange::CpuShare { low, high, .. }
             | UnknownRange::MemoryUse { low, high, .. } => between(*low, *high, &rounded),
             UnknownRange::StartupTime { low, high, .. } | UnknownRange::WaitTime { low, high, .. } => {
@@ -94,10 +96,15 @@ impl UnknownRange {
         }
     }
 
+    /// Whether the larger values are the favourable ones. A `Setting` counts as one for which they are not.
+    pub fn is_more_better(&self) -> bool {
+        matches!(self, UnknownRange::HostCores { .. } | UnknownRange::Copies { .. })
+    }
+
     /// The words that put a limit on the value from the unfavourable side.
     pub fn limit_words(&self) -> &'static str {
         match self {
-            UnknownRange::HostCores { .. } | UnknownRange::Copies { .. } => "at least",
+            _ if self.is_more_better() => "at least",
             UnknownRange::Setting { .. } => "no worse than",
             _ => "at most",
         }
@@ -121,6 +128,21 @@ impl UnknownRange {
             UnknownRange::TimeIn { of, from, takes_work, cpu_share, .. } => match number()? {
                 0.0 => {}
                 share => move_time(scenario, (from, of), share, (*takes_work, *cpu_share))?,
+            },
+            UnknownRange::LockShare { of, holders, shared, .. } => match number()? {
+                0.0 => {}
+                share => {
+                    let lock = format!("{of}-assumed-lock");
+                    let settings = Lock {
+                        holders: *holders as usize,
+                        shared: *shared,
+                        timeout: None,
+                        location: Default::default(),
+                        session_timeout: None,
+                    };
+                    scenario.components.insert(lock.clone(), Component::Lock(settings));
+                    hold_lock(scenario, of, &lock, share);
+                }
             },
             UnknownRange::WaitTime { of, .. } => {
                 add_wait(scenario, of, value.parse::<SimDuration>().map_err(|error| error.to_string())?);

@@ -4,7 +4,7 @@ use sim_core::SimDuration;
 use sim_core::dist::Distribution;
 
 use crate::layout::each_call;
-use crate::schema::{Call, Scenario, Step, Way, split_reference, walk};
+use crate::schema::{Call, Scenario, Step, Usage, Way, split_reference, walk};
 
 /// The endpoint that stands for one extra round trip.
 const ROUND_TRIP: &str = "round-trip";
@@ -124,6 +124,19 @@ pub(super) fn turn_into_waiting(scenario: &mut Scenario, service: &String, share
             let Step::Work(time) = step else { continue };
             let ways = [(share, Step::Work(time.clone())), (1.0 - share, Step::Sleep(time.clone()))];
             *step = Step::Branch(ways.map(|(weight, step)| Way { weight, steps: vec![step] }).into());
+        }
+    });
+}
+
+/// Makes `share` of the requests of `service` hold `lock` during each step of its own time. The step stays whole, for the
+/// same reason as in [`turn_into_waiting`].
+pub(super) fn hold_lock(scenario: &mut Scenario, service: &String, lock: &str, share: f64) {
+    edit_steps(scenario, Some(service), &mut |steps| {
+        for step in steps.iter_mut().filter(|step| matches!(step, Step::Work(_) | Step::Sleep(_) | Step::RecordedWork))
+        {
+            let held = Step::Use(Usage { of: lock.to_owned(), to: None, steps: vec![step.clone()] });
+            let ways = [(share, held), (1.0 - share, step.clone())].into_iter().filter(|(weight, _)| *weight > 0.0);
+            *step = Step::Branch(ways.map(|(weight, step)| Way { weight, steps: vec![step] }).collect());
         }
     });
 }

@@ -19,7 +19,9 @@ impl Check<'_> {
         for (name, unknown) in unknowns {
             let path = format!("unknowns.{}.range", key(name));
             let services = match &unknown.range {
-                UnknownRange::CpuTime { of: one, .. } | UnknownRange::Calls { to: one, .. } => vec![one],
+                UnknownRange::CpuTime { of: one, .. }
+                | UnknownRange::LockShare { of: one, .. }
+                | UnknownRange::Calls { to: one, .. } => vec![one],
                 UnknownRange::RoundTrips { from, to, .. } => vec![from, to],
                 UnknownRange::CpuShare { of, .. }
                 | UnknownRange::WaitTime { of, .. }
@@ -41,7 +43,9 @@ impl Check<'_> {
                 | UnknownRange::MemoryUse { low, high, .. } => Some((low, high)),
                 UnknownRange::StartupTime { low, high, .. } => Some((low.as_secs_f64(), high.as_secs_f64())),
                 UnknownRange::RoundTrips { low, high, .. } => Some((f64::from(low.max(1)), f64::from(high))),
-                UnknownRange::TimeIn { low, high, .. } => Some((if low == 0.0 { high } else { low }, high)),
+                UnknownRange::TimeIn { low, high, .. } | UnknownRange::LockShare { low, high, .. } => {
+                    Some((if low == 0.0 { high } else { low }, high))
+                }
                 UnknownRange::WaitTime { low, high, .. } => {
                     Some((if low == SimDuration::ZERO { high } else { low }.as_secs_f64(), high.as_secs_f64()))
                 }
@@ -50,7 +54,7 @@ impl Check<'_> {
             if ends.is_some_and(|(low, high)| !(low > 0.0 && low <= high && high <= HIGH_MAX)) {
                 self.invalid(&path, format!("`low` must be above 0, and `high` must be from `low` to {HIGH_MAX}"));
             }
-            if matches!(unknown.range, UnknownRange::CpuShare { high, .. } | UnknownRange::TimeIn { high, .. } if high > 1.0)
+            if matches!(unknown.range, UnknownRange::CpuShare { high, .. } | UnknownRange::TimeIn { high, .. } | UnknownRange::LockShare { high, .. } if high > 1.0)
             {
                 self.invalid(&path, "`high` must be at most 1".to_owned());
             }

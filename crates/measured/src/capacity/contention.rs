@@ -43,7 +43,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()
         .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > CORE_LOCK_SHARE);
-    // Set aside a lock whose evidence is inconclusive, so that it is only reported. Do not even report it for a
+    // Set aside a lock whose evidence is inconclusive, so that it becomes an unknown. Drop it for a
     // CPU-bound service, whose cores already impose the same limit.
     let is_like_cpu = |lock: &Serialisation| match (&service.cpu, service.cores) {
         (Cpu::Measured { cores: used, .. }, Some(cores)) => used / cores >= LIKE_CPU * lock.utilisation,
@@ -76,12 +76,14 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         remove_waits(subject, &groups, lock, model);
     }
     let service = &mut model.services[subject.service];
-    service.lock = lock.filter(|_| cpu != Cpu::Saturating || shares_cores).map(|lock| Lock {
+    let modelled = |lock: Serialisation| Lock {
         holders: if subject.is_dependency { lock.holders } else { subject.per_replica(lock.holders) },
         share: lock.share,
         is_shared: subject.is_dependency && subject.replicas > 1,
         evidence: format!("{} requests waited their turn in {}", count(lock.contended as f64), subject.traced.files),
-    });
+    };
+    service.lock = lock.filter(|_| cpu != Cpu::Saturating || shares_cores).map(modelled);
+    service.possible_lock = uncertain.map(modelled);
     service.cpu = cpu;
 }
 
@@ -97,7 +99,7 @@ fn report_uncertain(subject: &Subject<'_>, lock: &Serialisation, model: &mut Mod
     let rate = subject.requests.len() as f64 / (subject.traced.period.end - subject.traced.period.start);
     let limit = format!(
         "its requests are a little slower when they overlap, as with a lock that would saturate at about {} requests \
-         per second, but no lock is assumed",
+         per second, but the estimate has no lock",
         significant(rate / lock.utilisation, 2)
     );
     model.add_doubt(&model.services[subject.service].name.clone(), limit, "record unsampled traces at a higher load");

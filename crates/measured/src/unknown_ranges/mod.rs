@@ -11,7 +11,7 @@ use telemetry::{Resolver, Telemetry};
 use crate::base_scenario::{Base, Role};
 use crate::fit::Simulation;
 use crate::formatting::{percent, significant};
-use crate::inferred_model::{Body, Cpu, Model, Service};
+use crate::inferred_model::{Body, Cpu, Lock, Model, Service};
 use crate::reconciliation::Recorded;
 
 /// The entries that calibration writes have names with this prefix, and a later calibration replaces them.
@@ -63,6 +63,7 @@ pub(crate) fn add(
     if can_scale(base) {
         ranges.extend(simulation.iter().flat_map(|run| unmeasured_callees::entries(base, model, run)));
         ranges.extend(unmeasured_cpu(model));
+        ranges.extend(model.services.iter().filter_map(possible_lock));
     }
     ranges.extend(round_trips(model));
     if model.endpoints.iter().any(|endpoint| endpoint.time.is_some()) && can_scale(base) {
@@ -157,6 +158,17 @@ fn unmeasured_cpu(model: &Model) -> impl Iterator<Item = Entry> {
             basis: "no metric shows whether their requests compute or wait".to_owned(),
             measure: "container_cpu_usage_seconds_total would show this".to_owned(),
         })
+    })
+}
+
+fn possible_lock(service: &Service) -> Option<Entry> {
+    let Lock { holders, share, is_shared, .. } = service.possible_lock.as_ref()?;
+    let name = Item::string(&service.name).compact();
+    Some(Entry {
+        name: format!("lock-{}", service.name),
+        range: format!("LockShare(of: {name}, low: 0.0, high: {share:?}, holders: {holders}, shared: {is_shared})"),
+        basis: "its requests are slower when they overlap, as they would be with a lock or on a busy core".to_owned(),
+        measure: "record unsampled traces at a higher load".to_owned(),
     })
 }
 

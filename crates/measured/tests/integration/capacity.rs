@@ -121,6 +121,29 @@ fn lock_inferred_from_waits_inside_spans_limits_throughput() {
 }
 
 #[test]
+fn a_lock_that_cpu_usage_nearly_explains_is_an_unknown() {
+    let mut mutex = Servers(vec![0.0]);
+    let recording = traces(6, 100, |trace, start| {
+        let (_, end) = mutex.serve(start, trace.about(50.0));
+        trace.add(database("SELECT", "db", start, end));
+        trace.root(start, end);
+    });
+    let base = r#"Scenario(name: "shop", duration: "1min", services: {
+  "db": (workers: None, cores: 1, endpoints: {
+    "query": [Work("2ms")], // guess
+  }),
+}, workloads: {})"#;
+    // The lock is held 30% of the time, and the core is 22% busy.
+    let cpu = reply(&[counter("container_cpu_usage_seconds_total", "container=db", 0.22)]);
+    let calibrated = calibrate(base, &[&recording, &cpu]);
+    let text = calibrated.text();
+    assert!(
+        !text.contains("Lock(") && text.contains(r#"LockShare(of: "db", low: 0.0, high: 1.0, holders: 1"#),
+        "{text}"
+    );
+}
+
+#[test]
 fn inferred_consumer_concurrency_limit_causes_a_backlog_at_higher_load() {
     let mut consumers = Servers(vec![0.0; 2]);
     let recording = traces(10, 60, |trace, start| {
