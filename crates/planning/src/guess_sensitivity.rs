@@ -1,6 +1,7 @@
 //! Finds how wrong each value marked `// guess` can be before the capacity result changes.
 
 use gameday_analysis::Template;
+use gameday_analysis::assessment::break_even;
 use gameday_syntax::guess::MarkedLines;
 use gameday_syntax::tree::Item;
 use language::text::Source;
@@ -16,7 +17,7 @@ const VARIED_MAX: usize = 100;
 const REPLICATIONS_MAX: u32 = 8;
 
 /// The factors by which a guess is made larger or smaller. A guess is taken to have the right order of magnitude.
-const FACTORS: [f64; 5] = [1.25, 1.5, 2.0, 4.0, 10.0];
+const FACTORS: [f64; 6] = [1.0, 1.25, 1.5, 2.0, 4.0, 10.0];
 
 /// Adds to `found` each guessed value that, within its range, makes the checks fail at the `passing` load or pass at
 /// the `failing` load.
@@ -52,24 +53,15 @@ pub(crate) fn vary(
         let outcomes = [(passing, true)].into_iter().chain(failing.map(|point| (point, false)));
         for ((point, is_worse), is_larger) in outcomes.flat_map(|outcome| [(outcome, true), (outcome, false)]) {
             // The search starts at the end of the range, so a guess without influence costs one trial.
-            let mut smallest = None;
-            for factor in FACTORS.iter().rev().map(|factor| if is_larger { *factor } else { 1.0 / factor }) {
-                let Some(does_turn) = turns(factor, point, !is_worse)? else { continue };
-                is_varied = true;
-                if !does_turn {
-                    break;
-                }
-                smallest = Some(if is_larger { factor } else { 1.0 / factor });
-            }
-            if let Some(factor) = smallest {
-                let (line, text, percent) = (guess.line, guess.text.clone(), (100.0 * factor).round() as u32);
-                found.decisive.push(GuessEffect {
-                    line,
-                    text,
-                    is_doubled: is_larger,
-                    is_worse,
-                    factor_percent: percent,
-                });
+            let turns_at =
+                |index: usize| turns(if is_larger { FACTORS[index] } else { 1.0 / FACTORS[index] }, point, !is_worse);
+            let mut ends = (1..FACTORS.len()).rev().map(|index| Ok(turns_at(index)?.map(|own| (index, own))));
+            let Some((end, does_turn)) = ends.find_map(Result::transpose).transpose()? else { continue };
+            is_varied = true;
+            if does_turn {
+                let factor = FACTORS[1 + break_even(end, |index| Ok(turns_at(index)? == Some(true)))?];
+                let (line, text, factor_percent) = (guess.line, guess.text.clone(), (100.0 * factor).round() as u32);
+                found.decisive.push(GuessEffect { line, text, is_doubled: is_larger, is_worse, factor_percent });
                 break;
             }
         }

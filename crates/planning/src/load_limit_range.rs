@@ -1,6 +1,7 @@
 //! Finds how far the unknowns of a scenario move its load limit, and the bound that the utilisation law puts on it.
 
 use gameday_analysis::assessment::End;
+use language::schema::Unknown;
 
 use crate::load_limit_search::{Found, Grid, Limit, Search};
 use crate::load_scaling::rounded;
@@ -29,11 +30,12 @@ pub(crate) fn find(
     unit_rate: f64,
 ) -> Result<Option<LimitRange>, Halt> {
     let unknowns = system.scenario().open_unknowns(&system.question.loaded.inputs);
-    let names: Vec<String> = unknowns.iter().map(|(name, _)| (*name).clone()).collect();
-    let search = |end: End, names: &[String]| {
+    let at = |end: End, unknowns: &[(&String, &Unknown)]| {
+        Assumed::Values(unknowns.iter().map(|(name, own)| ((*name).clone(), end.value(&own.range))).collect())
+    };
+    let search = |end: End, unknowns: &[(&String, &Unknown)]| {
         let search = Search { system, grid, set: &[] };
-        let assumed = Assumed::At(end, names.to_vec());
-        system.runner.assuming(assumed, || search.roughly(limit.factor(), grid.index(STRIDE), REPLICATIONS))
+        system.runner.assuming(at(end, unknowns), || search.roughly(limit.factor(), grid.index(STRIDE), REPLICATIONS))
     };
     let factor = |found: &Found| match found {
         Found::Limit(limit) => limit.factor(),
@@ -42,13 +44,13 @@ pub(crate) fn find(
     };
     // An unknown that passes at the lowest limit so far is not the widest, which takes one trial to see.
     let mut widest: Option<(usize, f64)> = None;
-    for (index, name) in names.chunks(1).enumerate() {
+    for (index, one) in unknowns.chunks(1).enumerate() {
         let test = |lowest: f64| system.test(&Point::new(lowest, &[]), REPLICATIONS);
-        let passes = |lowest| system.runner.assuming(Assumed::At(End::Worst, name.to_vec()), || test(lowest));
+        let passes = |lowest| system.runner.assuming(at(End::Worst, one), || test(lowest));
         match widest {
             Some((_, lowest)) if lowest == 0.0 || passes(lowest)?.trial.passes() => {}
             _ => {
-                let own = factor(&search(End::Worst, name)?);
+                let own = factor(&search(End::Worst, one)?);
                 widest = widest.filter(|(_, lowest)| *lowest <= own).or(Some((index, own)));
             }
         }
@@ -62,12 +64,12 @@ pub(crate) fn find(
         max_rate: rounded(lowest * unit_rate),
         measure: unknown.measure.clone(),
     };
-    let worst = match search(End::Worst, &names)? {
+    let worst = match search(End::Worst, &unknowns)? {
         Found::Limit(worst) => Some(worst),
         Found::Passes(..) => Some(limit.clone()),
         Found::Fails(_) => None,
     };
-    let high = if let Found::Limit(best) = search(End::Best, &names)? { Some(best.above.factor) } else { None };
+    let high = if let Found::Limit(best) = search(End::Best, &unknowns)? { Some(best.above.factor) } else { None };
     Ok(Some(LimitRange { worst, high, widest }))
 }
 

@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fmt, io};
 
-use gameday_analysis::assessment::End;
 use gameday_analysis::{Template, record};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
 use language::Loaded;
@@ -86,18 +85,18 @@ pub(crate) enum Assumed {
     Nothing,
     /// The values that are marked as guesses are right. The assessment covers the other ranges.
     Guesses,
-    /// The named unknowns are at this end of their ranges, and the others have their estimates.
-    At(End, Vec<String>),
+    /// The named unknowns have these values, and the others have their estimates.
+    Values(BTreeMap<String, String>),
 }
 
 impl Assumed {
-    pub(crate) const ESTIMATES: Assumed = Assumed::At(End::Best, Vec::new());
+    pub(crate) const ESTIMATES: Assumed = Assumed::Values(BTreeMap::new());
 
     /// The scenario with the assumed values, or `None` if it stays as it is.
     fn apply(&self, loaded: &Loaded) -> Result<Option<Loaded>, String> {
         let unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
-        let (end, names) = match self {
-            Assumed::At(end, names) if !unknowns.is_empty() => (end, names),
+        let values = match self {
+            Assumed::Values(values) if !unknowns.is_empty() => values,
             Assumed::Guesses if !unknowns.is_empty() => {
                 let mut loaded = loaded.clone();
                 loaded.inputs.extensions.trust_guesses();
@@ -105,9 +104,8 @@ impl Assumed {
             }
             _ => return Ok(None),
         };
-        let named = unknowns.iter().filter(|(name, _)| names.contains(name));
-        let values = Vec::from_iter(named.map(|(_, own)| (&own.range, end.value(&own.range))));
-        let values = Vec::from_iter(values.iter().map(|(range, value)| (*range, value.as_str())));
+        let values = unknowns.iter().filter_map(|(name, own)| Some((&own.range, values.get(*name)?.as_str())));
+        let values = Vec::from_iter(values);
         let (scenario, inputs) = assume(&loaded.scenario, &loaded.inputs, &values)?;
         Ok(Some(Loaded { scenario, inputs, text: loaded.text.clone(), guesses: Vec::new() }))
     }

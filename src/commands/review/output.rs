@@ -173,6 +173,9 @@ fn guesses(review: &Review) -> Vec<String> {
         [] => String::new(),
         kinds => format!(" The {} were each varied across their range{outcome}.", kinds.join(", ")),
     };
+    if report.count == 0 {
+        return Vec::from_iter((!varied.is_empty()).then(|| varied.trim_start().to_owned()));
+    }
     vec![format!("The result rests on {}; replace them with --assume.{varied}", count(report.count, "guessed value"))]
 }
 

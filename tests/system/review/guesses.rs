@@ -1,6 +1,6 @@
 //! Tests that a review neither passes nor blocks a change on a guess, and names the break-even value.
 
-use super::{edited, review, scratch};
+use super::{edited, json, review, scratch};
 
 const WEB: &str = "apiVersion: apps/v1
 kind: Deployment
@@ -71,4 +71,50 @@ fn a_shorter_allowance_for_the_start_up_depends_on_its_time() {
 fn a_limit_below_the_request_is_an_error() {
     let (code, found) = review(&scratch(), WEB, &edited(WEB, "4Gi", "900Mi"), "");
     assert!(code == 4 && found["mistakes"].to_string().contains("exceeds the limit"), "{found:#}");
+}
+
+/// A request takes from 15 ms to 715 ms, so the load keeps from 0.6 to 29 workers busy.
+const WAITING: &str = r#"Scenario(name: "a", duration: "1min", workloads: { "users": (to: "web", rate: "40/s") },
+    services: {
+        "web": (workers: 64, cores: 1, endpoints: { "get": [Work("5ms"), Call(to: "db")] }),
+        "db": (workers: None, endpoints: { "query": [Sleep("10ms")] }),
+    },
+    expect: [(slo: "users", good: "99%", within: "1s")],
+    unknowns: { "wait": (range: WaitTime(of: ["db"], low: "0s", high: "700ms")) })"#;
+
+#[test]
+fn a_review_covers_the_ranges_of_the_unknowns() {
+    let scratch = scratch();
+    let doubts = |high: &str| {
+        let old = edited(WAITING, "700ms", high);
+        scratch.write("old.ron", &old);
+        scratch.write("new.ron", &edited(&old, "workers: 64", "workers: 24"));
+        json(&scratch, "review old.ron new.ron").1
+    };
+    assert_eq!(doubts("1ms")["verdict"], "no_regression");
+    let found = doubts("700ms");
+    assert_eq!(found["guesses"]["decisive"][0]["unknown"], "wait", "{found:#}");
+    assert!(found["doubts"][0].as_str().unwrap().contains("safe with the time that a request waits in db at"));
+}
+
+#[test]
+fn an_assumed_unknown_of_a_missing_service_is_reported() {
+    let scratch = scratch();
+    scratch.write("a.ron", r#"Assumptions(unknowns: {"x": (range: CpuTime(of: "gone", low: 1.0, high: 2.0))})"#);
+    let (code, output) = scratch.code_and_output(&["import", "shop.yaml", "--assume", "a.ron", "--out", "s.ron"]);
+    assert!(code == 0 && output.contains("unknowns.x is not used"), "{output}");
+}
+
+#[test]
+fn a_wider_range_or_swapped_ends_do_not_hide_a_regression() {
+    let scratch = scratch();
+    let setting =
+        r#"Setting(path: "services.db.endpoints.query[0]", best: "Sleep(\"700ms\")", worst: "Sleep(\"10ms\")")"#;
+    let range = r#"WaitTime(of: ["db"], low: "0s", high: "700ms")"#;
+    for old in [edited(WAITING, "700ms", "4s"), edited(WAITING, range, setting)] {
+        scratch.write("old.ron", &old);
+        scratch.write("new.ron", &edited(&old, "workers: 64", "workers: 24"));
+        let (_, found) = json(&scratch, "review old.ron new.ron");
+        assert_eq!(found["guesses"]["decisive"][0]["unknown"], "wait", "{found:#}");
+    }
 }

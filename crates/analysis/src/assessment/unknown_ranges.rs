@@ -40,6 +40,22 @@ impl End {
     }
 }
 
+/// Finds where a result changes among the values of a range, given that it differs between the indexes 0 and `end`.
+/// Returns the last index with the first result. Runs, reviews and capacity analyses all use this search.
+///
+/// # Errors
+///
+/// The first error of `is_changed`.
+#[doc(hidden)]
+pub fn break_even<E>(end: usize, mut is_changed: impl FnMut(usize) -> Result<bool, E>) -> Result<usize, E> {
+    let (mut same, mut changed) = (0, end);
+    while changed - same > 1 {
+        let middle = same.midpoint(changed);
+        *(if is_changed(middle)? { &mut changed } else { &mut same }) = middle;
+    }
+    Ok(same)
+}
+
 /// What one replication shows about the unknowns.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RangeEvidence {
@@ -85,7 +101,7 @@ impl Evidence {
         let changes = |(end, own): &(End, Evidence)| (*end == End::Worst) == holds && is_acceptable(own) != holds;
         if replication == 0
             && ranges.ends.iter().any(changes)
-            && let Some(condition) = explorer.break_even(holds)?
+            && let Some(condition) = explorer.deciding_unknown(holds)?
         {
             (ranges.condition, ranges.is_specific) = (condition, true);
         }
@@ -127,19 +143,16 @@ impl Explorer<'_> {
     /// Finds an unknown that changes the result alone, and the last value at which the checks hold. `holds` is the
     /// result with the estimates.
     #[expect(clippy::option_option, reason = "the outer one is for a run that was stopped")]
-    fn break_even(&self, holds: bool) -> Option<Option<Condition>> {
+    fn deciding_unknown(&self, holds: bool) -> Option<Option<Condition>> {
         for (name, unknown) in &self.unknowns {
             let (range, values) = (&unknown.range, unknown.range.values());
             let holds_at = |index: usize| Some(is_acceptable(&self.at(&[(range, &values[index])])?));
-            let (mut good, mut bad) = (0, values.len() - 1);
-            if self.unknowns.len() > 1 && holds_at(if holds { bad } else { good })? == holds {
+            let last = values.len() - 1;
+            if self.unknowns.len() > 1 && holds_at(if holds { last } else { 0 })? == holds {
                 continue;
             }
-            while bad - good > 1 {
-                let middle = good.midpoint(bad);
-                *(if holds_at(middle)? { &mut good } else { &mut bad }) = middle;
-            }
-            let worst = &values[values.len() - 1];
+            let good = break_even(last, |index| holds_at(index).map(|holds| !holds).ok_or(())).ok()?;
+            let worst = &values[last];
             let message = match good == 0 && holds && !holds_at(good)? {
                 true => format!("the checks hold with the estimate of {}, but not in its range", range.subject()),
                 false => format!(

@@ -14,7 +14,7 @@ use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
 use super::shared_conditions::Candidate;
 use crate::variant_results::Trial;
-use crate::variant_runner::{Halt, TrialRunner};
+use crate::variant_runner::{Assumed, Halt, TrialRunner};
 
 /// The number of seeds in the round that confirms a first result. Each further round triples the number.
 const CONFIRMING: u32 = 10;
@@ -82,6 +82,7 @@ pub(super) struct DrillComparison<'a> {
     pub(super) background: f64,
     /// The time for which a release that crashes runs first.
     pub(super) crash_after: SimDuration,
+    pub(super) assumed: Assumed,
 }
 
 impl DrillComparison<'_> {
@@ -99,10 +100,14 @@ impl DrillComparison<'_> {
             .map_or_else(|_| vec![Vec::new()], |loaded| drill.overrides(loaded, self.is_imported, self.crash_after))
     }
 
+    fn trials(&self, version: &Candidate, variants: &[Vec<String>]) -> Result<Vec<Rc<Trial>>, Halt> {
+        self.runner.assuming(self.assumed.clone(), || self.runner.run(&version.template, variants, 1))
+    }
+
     pub(super) fn run(&self, version: &Candidate, drill: &Drill, seeds: u32) -> Result<Runs, Halt> {
         let parts = self.parts(version, drill);
         let variants: Vec<_> = (0..seeds).flat_map(|number| self.overrides(&parts, number)).collect();
-        Ok(Runs(self.runner.run(&version.template, &variants, 1)?.chunks(parts.len()).map(<[_]>::to_vec).collect()))
+        Ok(Runs(self.trials(version, &variants)?.chunks(parts.len()).map(<[_]>::to_vec).collect()))
     }
 
     /// Runs the first seeds of many fault drills in one batch, to keep all threads busy. Later comparisons reuse the
@@ -112,7 +117,7 @@ impl DrillComparison<'_> {
             let parts = self.parts(version, drill);
             (0..*seeds).flat_map(move |number| self.overrides(&parts, number))
         });
-        self.runner.run(&version.template, &variants.collect::<Vec<_>>(), 1).map(drop)
+        self.trials(version, &variants.collect::<Vec<_>>()).map(drop)
     }
 
     pub(super) fn values(&self, runs: &Runs, measure: &Measure) -> Vec<f64> {

@@ -1,13 +1,16 @@
-//! The plausible ranges of the guessed values in a review, and the versions of the system that have another value.
+//! The plausible ranges of the guessed values and the unknowns in a review, and the versions of the system that have
+//! another value.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use gameday_syntax::tree::Item;
 use language::guessed_unknowns::{startup_limit, startup_range};
-use language::schema::{LIMIT_DEFAULT, Scenario, Service};
+use language::schema::{LIMIT_DEFAULT, Scenario, Service, Unknown, UnknownRange};
 use sim_core::SimDuration;
 
 use super::drill::CRASH_AFTER;
+use super::results::DecisiveGuess;
 use super::shared_conditions::Candidate;
 use crate::guessed_values::{GuessedValue, changed};
 use crate::load_scaling::rounded;
@@ -37,6 +40,8 @@ pub(super) enum Guess {
     Workers,
     Memory,
     CrashTime,
+    /// One entry of the scenario's `unknowns`.
+    Unknown,
 }
 
 impl Guess {
@@ -50,25 +55,25 @@ impl Guess {
             Guess::Workers => "worker counts",
             Guess::Memory => "memory usage",
             Guess::CrashTime => "time until a bad release crashes",
+            Guess::Unknown => "unknowns",
         }
     }
 
     /// What to put in the assumptions to settle the guess, if anything can.
-    pub(super) fn setting(name: &str) -> Option<&'static str> {
-        let settings = [
-            (Guess::Rates, "the workload's `rate`"),
-            (Guess::ServiceTimes, "the steps of the `endpoints`"),
-            (Guess::Waits, "the steps of the `endpoints`"),
-            (Guess::ProbeTimes, "the steps of the endpoint `health`"),
-            (Guess::Startups, "`pod.startup`"),
-            (Guess::Workers, "`workers` and `cores`"),
-            (Guess::Memory, "`memory.base`"),
-        ];
-        settings.into_iter().find(|(guess, _)| guess.name() == name).map(|(_, setting)| setting)
+    fn setting(self) -> Option<&'static str> {
+        match self {
+            Guess::Rates => Some("the workload's `rate`"),
+            Guess::ServiceTimes | Guess::Waits => Some("the steps of the `endpoints`"),
+            Guess::ProbeTimes => Some("the steps of the endpoint `health`"),
+            Guess::Startups => Some("`pod.startup`"),
+            Guess::Workers => Some("`workers` and `cores`"),
+            Guess::Memory => Some("`memory.base`"),
+            Guess::CrashTime | Guess::Unknown => None,
+        }
     }
 
     /// A value with its unit.
-    pub(super) fn describe(self, value: f64) -> String {
+    fn describe(self, value: f64) -> String {
         match self {
             Guess::Waits | Guess::ProbeTimes | Guess::Startups | Guess::CrashTime => format!("{value} s"),
             _ => format!("{} times the guess", two_digits(value)),
@@ -77,19 +82,22 @@ impl Guess {
 }
 
 /// One side of the range of a kind of guess, from its estimate to an end. The values are factors or seconds.
-#[derive(Clone, Copy, Debug)]
+/// For an unknown they are positions in its whole range, from 0 at its best to 1 at its worst.
+#[derive(Clone, Debug)]
 pub(super) struct Range {
     pub(super) guess: Guess,
     from: f64,
     to: f64,
+    unknown: Option<(String, Unknown)>,
 }
 
 impl Range {
     /// The ranges that apply to a change from `old` to `new`.
     pub(super) fn all(old: &Candidate, new: &Candidate) -> Vec<Range> {
+        let unknowns = unknowns([old, new]);
         let (Ok(loaded), Some(new)) = (&old.loaded, new.scenario()) else { return Vec::new() };
         let (old, tree) = (&loaded.scenario, crate::guessed_values::tree(loaded));
-        let range = |guess, from, to| Range { guess, from, to };
+        let range = |guess, from, to| Range { guess, from, to, unknown: None };
         let factors = |guess, (low, high)| [range(guess, 1.0, low), range(guess, 1.0, high)];
         let added = |guess, limit: SimDuration| {
             range(guess, NEGLIGIBLE * WITHIN * limit.as_secs_f64(), WITHIN * limit.as_secs_f64())
@@ -114,6 +122,10 @@ impl Range {
         }
         let crash = CRASH_AFTER.as_secs_f64();
         all.extend([-CRASH_SPREAD, CRASH_SPREAD].map(|part| range(Guess::CrashTime, crash, (1.0 + part) * crash)));
+        for own in unknowns {
+            let ends = [(0.0, 1.0), (1.0, 0.0)];
+            all.extend(ends.map(|(from, to)| Range { guess: Guess::Unknown, from, to, unknown: Some(own.clone()) }));
+        }
         all
     }
 
@@ -121,9 +133,10 @@ impl Range {
         self.to > self.from
     }
 
-    /// Whether this side of the range makes life harder for the system.
+    /// Whether this side of the range can make life harder for the system. A user may have swapped the ends of a setting.
     pub(super) fn is_unfavourable(&self) -> bool {
-        self.guess != Guess::CrashTime && self.is_rising() != (self.guess == Guess::Workers)
+        matches!(&self.unknown, Some((_, Unknown { range: UnknownRange::Setting { .. }, .. })))
+            || self.guess != Guess::CrashTime && self.is_rising() != (self.guess == Guess::Workers)
     }
 
     /// The value at `share` of the way from the estimate to the end.
@@ -131,14 +144,51 @@ impl Range {
         two_digits(self.from * libm::pow(self.to / self.from, share))
     }
 
-    /// A copy of `version` in which the guesses of this kind have `value`. `sides` are the old and the new scenario.
+    /// The name of the unknown, and its value at `share` of the way. `None` for a kind of guess.
+    pub(super) fn assumption(&self, share: f64) -> Option<(String, String)> {
+        let (name, unknown) = self.unknown.as_ref()?;
+        let mut values = unknown.range.values();
+        let position = (self.from + share * (self.to - self.from)) * (values.len() - 1) as f64;
+        Some((name.clone(), values.swap_remove(position.round() as usize)))
+    }
+
+    /// Describes a verdict that holds at the first share of the range, and changes at the second.
+    pub(super) fn decisive(&self, shares: [f64; 2]) -> DecisiveGuess {
+        let describe =
+            |share| self.assumption(share).map_or_else(|| self.guess.describe(self.value(share)), |own| own.1);
+        let ([holds_at, changes_at], guess) = (shares.map(describe), self.guess.name());
+        let (limit, advice, is_doubled) = match &self.unknown {
+            Some((name, own)) => (
+                match self.is_rising() {
+                    true => format!("{} at {holds_at} or better", own.range.subject()),
+                    false => format!("the estimate of {}", own.range.subject()),
+                },
+                Some(format!("Measure it, and narrow `unknowns.{name}`.")),
+                self.is_rising() != own.range.is_more_better(),
+            ),
+            None => (
+                format!("the {guess} at {holds_at} or {}", if self.is_rising() { "less" } else { "more" }),
+                self.guess.setting().map(|own| format!("Give {own} with --assume.")),
+                self.is_rising(),
+            ),
+        };
+        let unknown = self.unknown.as_ref().map(|(name, _)| name.clone());
+        DecisiveGuess { guess, unknown, is_doubled, worse: None, change: None, holds_at, changes_at, limit, advice }
+    }
+
+    /// A copy of `version` in which the guesses of this kind are at `share` of the range. `sides` are the old and the new
+    /// scenario.
     pub(super) fn apply(
         &self,
-        value: f64,
+        share: f64,
         (version, folder): (&Candidate, &Path),
         sides: [&Scenario; 2],
     ) -> Option<Candidate> {
         let mut tree = Item::parse(version.template.source()).ok()?;
+        if self.unknown.is_some() {
+            return Candidate::new("", tree.file(), folder).ok();
+        }
+        let value = self.value(share);
         let scale = |own: &GuessedValue<'_>| match self.guess {
             Guess::Rates if own.is_within(&["rate"]) => own.scaled_rate(value),
             Guess::ServiceTimes if own.is_within(&["Work", "Sleep"]) => own.scaled(value),
@@ -172,6 +222,22 @@ impl Range {
         let seconds = if self.is_rising() { seconds.clamp(guess, high) } else { seconds.clamp(low, guess) };
         *startup = changed(startup, &|own| own.scaled(seconds / guess));
     }
+}
+
+/// The open entries of `unknowns` in either version, with the ranges of the new one. A setting that the change itself
+/// gives another value is left out, because varying it would undo the change.
+pub(super) fn unknowns(sides: [&Candidate; 2]) -> BTreeMap<String, Unknown> {
+    let [Ok(old), Ok(new)] = sides.map(|side| &side.loaded) else { return BTreeMap::new() };
+    let mut all = BTreeMap::new();
+    for loaded in [old, new] {
+        let mut inputs = loaded.inputs.clone();
+        inputs.extensions.trust_guesses();
+        all.extend(loaded.scenario.open_unknowns(&inputs).into_iter().map(|(name, own)| (name.clone(), own.clone())));
+    }
+    let value = |loaded, path: &str| crate::guessed_values::tree(loaded).find(path).map(Item::compact);
+    let is_changed = |own: &Unknown| matches!(&own.range, UnknownRange::Setting { path, .. } if value(old, path) != value(new, path));
+    all.retain(|_, own| !is_changed(own));
+    all
 }
 
 /// The shortest, the guessed and the longest start-up time that the `old` version of a service allows, in seconds.

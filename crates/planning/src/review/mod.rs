@@ -262,10 +262,8 @@ fn conclude(mut review: Review) -> Review {
 
 /// Says up to which value of a guess the verdict holds.
 fn break_even(guess: &DecisiveGuess, changes: &[ReviewedChange]) -> String {
-    let DecisiveGuess { guess: name, holds_at, changes_at, .. } = guess;
-    let limit = format!("the {name} at {holds_at} or {}", if guess.is_doubled { "less" } else { "more" });
-    let advice =
-        guess_ranges::Guess::setting(name).map(|own| format!(" Give {own} with --assume.")).unwrap_or_default();
+    let DecisiveGuess { limit, changes_at, .. } = guess;
+    let advice = guess.advice.as_ref().map(|own| format!(" {own}")).unwrap_or_default();
     match (&guess.worse, guess.change) {
         (Some(DrillName { drill, subject }), _) => {
             let subject = subject.as_ref().map(|subject| format!(" ({subject})")).unwrap_or_default();

@@ -172,6 +172,9 @@ pub struct GuessReport {
 pub struct DecisiveGuess {
     /// The kind of guess, such as "start-up times".
     pub guess: &'static str,
+    /// The entry of the scenario's `unknowns`, if the kind is "unknowns".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<String>,
     /// True if a larger value changes the verdict, and false if a smaller one does.
     pub is_doubled: bool,
     /// The last tested value at which the verdict holds, such as "12 s".
@@ -183,4 +186,10 @@ pub struct DecisiveGuess {
     pub worse: Option<DrillName>,
     /// The index of the change whose regression disappears with the varied guess, if one change is responsible.
     pub change: Option<usize>,
+    /// The values at which the verdict holds, as a noun phrase.
+    #[serde(skip)]
+    pub(super) limit: String,
+    /// A sentence on how to settle the guess.
+    #[serde(skip)]
+    pub(super) advice: Option<String>,
 }

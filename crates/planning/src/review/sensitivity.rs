@@ -1,10 +1,12 @@
-//! Tests whether the verdict of a review holds across the ranges of the guessed values, and finds where it changes.
+//! Tests whether the verdict of a review holds across the ranges of the guessed values and the unknowns, and finds
+//! where it changes.
 //!
 //! Each range is first tested at its end, so a guess without influence costs one round of drills. An end at which the
 //! system would not work today is moved towards the estimate.
 
 use std::path::Path;
 
+use gameday_analysis::assessment::break_even;
 use sim_core::stats::mean;
 
 use super::comparison::{Difference, DrillComparison};
@@ -12,14 +14,14 @@ use super::drill::{Drill, Kind};
 use super::guess_ranges::{Guess, Range, time};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use super::shared_conditions::Candidate;
-use crate::variant_runner::Halt;
+use crate::variant_runner::{Assumed, Halt};
 
 /// A version works at a value if, without a fault, the fraction of its requests that are bad rises by at most this.
 const BAD_MAX: f64 = 0.02;
 /// The shares of a range that are tried as its end, until the system works at one.
 const ENDS: [f64; 4] = [1.0, 0.75, 0.5, 0.25];
-/// The number of times that the interval around a break-even value is halved.
-const BISECTIONS: u32 = 3;
+/// The number of steps into which a range is divided to find a break-even value.
+const STEPS: usize = 8;
 /// A regression is gone at a value if less than this fraction of its size is left.
 const LEFT_MIN: f64 = 0.1;
 /// The maximum number of seeds per drill at another value.
@@ -49,7 +51,7 @@ impl<'a> Pair<'a> {
             varied.sides.iter().try_for_each(|side| varied.comparison.warm(side, &drills))?;
             for (drill, _) in drills {
                 if self.is_worse(&varied, drill)? {
-                    let guess = self.break_even(range, end, &|varied| self.is_worse(varied, drill))?;
+                    let guess = self.decisive(range, end, &|varied| self.is_worse(varied, drill))?;
                     report.decisive.push(DecisiveGuess { worse: Some(drill.name()), ..guess });
                     break;
                 }
@@ -66,14 +68,15 @@ impl<'a> Pair<'a> {
         report: &mut GuessReport,
     ) -> Result<(), Halt> {
         for range in Range::all(self.sides[0].0, self.sides[1].0) {
-            if !regressions.iter().all(|own| can_depend(&own.drill, range.guess)) {
+            let is_worse_unknown = range.guess == Guess::Unknown && range.is_rising();
+            if is_worse_unknown || !regressions.iter().all(|own| can_depend(&own.drill, range.guess)) {
                 continue;
             }
             // A longer probe timeout is meant for times at which the old version does not work.
             let working = usize::from(range.guess == Guess::ProbeTimes);
             let Some((end, varied)) = self.end(&range, working, report)? else { continue };
             if are_gone(&varied, regressions)? {
-                let guess = self.break_even(&range, end, &|varied| are_gone(varied, regressions))?;
+                let guess = self.decisive(&range, end, &|varied| are_gone(varied, regressions))?;
                 report.decisive.push(DecisiveGuess { change, ..guess });
                 break;
             }
@@ -89,11 +92,13 @@ impl<'a> Pair<'a> {
 
     /// The versions at `share` of `range`. `None` if they have no guess of that kind.
     fn at(&self, range: &Range, share: f64) -> Option<Varied<'a>> {
-        let (value, scenarios) = (range.value(share), [self.sides[0].0.scenario()?, self.sides[1].0.scenario()?]);
-        let sides = [range.apply(value, self.sides[0], scenarios)?, range.apply(value, self.sides[1], scenarios)?];
+        let scenarios = [self.sides[0].0.scenario()?, self.sides[1].0.scenario()?];
+        let sides = [range.apply(share, self.sides[0], scenarios)?, range.apply(share, self.sides[1], scenarios)?];
         let mut comparison = DrillComparison { cap: self.comparison.cap.min(SEEDS_MAX), ..self.comparison.clone() };
         if range.guess == Guess::CrashTime {
-            comparison.crash_after = time(value);
+            comparison.crash_after = time(range.value(share));
+        } else if let Some(assumption) = range.assumption(share) {
+            comparison.assumed = Assumed::Values([assumption].into());
         } else if sides[0].is_like(self.sides[0].0) && sides[1].is_like(self.sides[1].0) {
             return None;
         }
@@ -102,36 +107,35 @@ impl<'a> Pair<'a> {
 
     /// The largest share of `range` at which the version with the index `working` works, and the versions there.
     fn end(&self, range: &Range, working: usize, report: &mut GuessReport) -> Result<Option<(f64, Varied<'a>)>, Halt> {
-        for share in ENDS {
-            let Some(mut varied) = self.at(range, share) else { break };
-            let idle = self.comparison.run(&varied.sides[working], &Drill::of_system(Kind::NoFault), 1)?;
+        let works_at = |share: f64| {
+            let Some(mut varied) = self.at(range, share) else { return Ok(None) };
+            let idle = varied.comparison.run(&varied.sides[working], &Drill::of_system(Kind::NoFault), 1)?;
             let (requests, bad) = self.comparison.traffic(&idle);
-            if idle.error().is_none() && bad <= (self.comparison.background + BAD_MAX) * requests {
-                varied.comparison.background = bad / requests.max(1.0);
-                let name = range.guess.name();
-                report.varied.extend((!report.varied.contains(&name)).then_some(name));
-                return Ok(Some((share, varied)));
-            }
+            varied.comparison.background = bad / requests.max(1.0);
+            let works = idle.error().is_none() && bad <= (self.comparison.background + BAD_MAX) * requests;
+            Ok(works.then_some((share, varied)))
+        };
+        let mut found = ENDS.into_iter().find_map(|share| works_at(share).transpose()).transpose()?;
+        // An unknown can have so wide a range that the system works only in a small part of it.
+        if found.is_none() && range.guess == Guess::Unknown {
+            let share = |step: usize| ENDS[ENDS.len() - 1] * step as f64 / STEPS as f64;
+            found = works_at(share(break_even(STEPS, |step| Ok(works_at(share(step))?.is_none()))?))?;
         }
-        Ok(None)
+        let name = range.guess.name();
+        report.varied.extend((found.is_some() && !report.varied.contains(&name)).then_some(name));
+        Ok(found)
     }
 
     /// Narrows down where the verdict `changes`, which it does at the share `end` of `range`.
-    fn break_even(
+    fn decisive(
         &self,
         range: &Range,
         end: f64,
         changes: &dyn Fn(&Varied<'_>) -> Result<bool, Halt>,
     ) -> Result<DecisiveGuess, Halt> {
-        let (mut same, mut other) = (0.0_f64, end);
-        for _ in 0..BISECTIONS {
-            let middle = same.midpoint(other);
-            let is_other = self.at(range, middle).map(|varied| changes(&varied)).transpose()? == Some(true);
-            *(if is_other { &mut other } else { &mut same }) = middle;
-        }
-        let [holds_at, changes_at] = [same, other].map(|share| range.guess.describe(range.value(share)));
-        let (guess, is_doubled) = (range.guess.name(), range.is_rising());
-        Ok(DecisiveGuess { guess, is_doubled, worse: None, change: None, holds_at, changes_at })
+        let share = |step: usize| end * step as f64 / STEPS as f64;
+        let same = break_even(STEPS, |step| self.at(range, share(step)).map_or(Ok(false), |varied| changes(&varied)))?;
+        Ok(range.decisive([same, same + 1].map(share)))
     }
 
     fn is_worse(&self, varied: &Varied<'_>, drill: &Drill) -> Result<bool, Halt> {

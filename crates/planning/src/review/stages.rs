@@ -12,6 +12,7 @@ use sim_core::order::Order;
 use super::Proposal;
 use super::comparison::{Difference, DrillComparison};
 use super::drill::{CRASH_AFTER, Drill, Kind};
+use super::guess_ranges::unknowns;
 use super::harm_metrics::Measure;
 use super::regression_attribution::IntermediateVersions;
 use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
@@ -21,7 +22,7 @@ use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use crate::load_scaling::rounded;
 use crate::variant_results::{Trial, check_name};
-use crate::variant_runner::{Halt, TrialRunner};
+use crate::variant_runner::{Assumed, Halt, TrialRunner};
 
 /// The number of seeds in the first round of a fault drill. The first value applies if the drill targets a changed
 /// service, and the second if it targets a caller of a changed service.
@@ -64,6 +65,7 @@ impl<'a> ReviewStages<'a> {
             workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
             background: 0.0,
             crash_after: CRASH_AFTER,
+            assumed: Assumed::Guesses,
         };
         Some(ReviewStages {
             proposal,
@@ -248,7 +250,7 @@ impl<'a> ReviewStages<'a> {
     fn guesses(&self, drills: &[Drill], differences: &[Difference], review: &mut Review) -> Result<(), Halt> {
         let count =
             self.sides.iter().flat_map(|side| &side.loaded).map(|loaded| loaded.guesses.len()).max().unwrap_or(0);
-        if count == 0 {
+        if count == 0 && unknowns(self.sides).is_empty() {
             return Ok(());
         }
         let mut regressions: BTreeMap<Option<usize>, Vec<&Difference>> = BTreeMap::new();
