@@ -192,7 +192,11 @@ impl World {
         let replica_set = &self.cluster[id];
         let commands: Vec<Command> = self.cluster.issued().map(|issued| issued.command).collect();
         let creates = commands.iter().filter(|command| **command == Command::Create { replica_set: id }).count();
-        assert_eq!(replica_set.creating as usize, creates, "pending create commands of {id:?}");
+        assert_eq!(
+            (replica_set.creating - replica_set.refused.pods) as usize,
+            creates,
+            "pending create commands of {id:?}"
+        );
         let is_coming =
             |pod| commands.iter().any(|command| matches!(command, Command::Delete { pod: of, .. } if *of == pod));
         for &pod in replica_set.pods.iter().filter(|&&pod| self.cluster[pod].marked) {

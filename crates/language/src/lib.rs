@@ -42,6 +42,7 @@ pub mod extensions;
 pub mod guessed_unknowns;
 pub mod inputs;
 pub mod layout;
+mod named_targets;
 mod scenario_template;
 pub mod schema;
 pub mod series;
@@ -116,9 +117,13 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 /// # Errors
 ///
 /// Every validation error, each with its location.
-pub fn check(scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
-    let inputs = Inputs::read_from(&scenario, Extensions::read(source)?, files);
-    let problems = validate::validate(&scenario, &inputs);
+pub fn check(mut scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
+    let extensions = Extensions::read(source)?;
+    let mut problems = named_targets::resolve(&mut scenario, &extensions, source);
+    let inputs = Inputs::read_from(&scenario, extensions, files);
+    if problems.is_empty() {
+        problems = validate::validate(&scenario, &inputs);
+    }
     if !problems.is_empty() {
         return Err(Diagnostics::locate(&problems, source));
     }

@@ -73,8 +73,9 @@ impl Template {
     ///
     /// If `overrides` are invalid. Pass only overrides that [`load`](Template::load) has accepted.
     pub fn reload(&self, overrides: &[String]) -> Loaded {
-        let (scenario, source) = self.apply(overrides).expect("the overrides have been accepted before");
+        let (mut scenario, source) = self.apply(overrides).expect("the overrides have been accepted before");
         let extensions = Extensions::read(&source).expect("the overrides have been accepted before");
+        crate::named_targets::resolve(&mut scenario, &extensions, &source);
         let inputs = Inputs::read_from(&scenario, extensions, self.files.get());
         Loaded::new(scenario, inputs, &source)
     }

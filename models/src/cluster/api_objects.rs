@@ -163,7 +163,12 @@ impl Cluster {
             phase: pod.phase,
             is_ready: pod.ready,
             is_unschedulable: pod.node.is_none() && self.waits_for_node(id),
-            containers: pod.containers.ids().filter(|_| pod.replica.is_some()).map(container).collect(),
+            containers: self
+                .containers
+                .in_service_order(self.template_of(pod.replica_set))
+                .filter(|_| pod.replica.is_some())
+                .map(container)
+                .collect(),
         }
     }
 

@@ -18,6 +18,8 @@ const REFUSALS_MAX: usize = 10_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Unready {
+    /// A ResourceQuota keeps the pod from being created.
+    OverQuota,
     /// The pod fits on no node.
     Unschedulable,
     /// A container of the pod has exited, or is waiting for a service that it depends on.
@@ -66,12 +68,15 @@ impl Cluster {
             pod.node.is_some_and(|node| !self.nodes[node].alive) && self.stateful_set(pod.replica_set).is_some()
         };
         let unready = pods.filter(move |(_, pod)| !pod.ready && (pod.is_active() || is_stuck(pod)));
-        unready.map(move |(id, pod)| (pod.replica_set, self.why_unready(servers, id, pod)))
+        let refused = self.replica_sets.entries().filter(|(_, set)| set.refused.pods > 0);
+        let refused = refused.map(|(id, _)| (id, Unready::OverQuota));
+        unready.map(move |(id, pod)| (pod.replica_set, self.why_unready(servers, id, pod))).chain(refused)
     }
 
     /// The most serious reason for which any pod of `service` is not ready, with that pod's replica set.
     pub(super) fn main_unready(&self, servers: &Servers, service: ServiceId) -> Option<(ReplicaSetId, Unready)> {
-        let own = self.unready_pods(servers).filter(|(set, _)| self.replica_sets[*set].service == service);
+        let services = self.budget_peers.get(&service).map_or(std::slice::from_ref(&service), |peers| peers);
+        let own = self.unready_pods(servers).filter(|(set, _)| services.contains(&self.replica_sets[*set].service));
         own.min_by_key(|(_, reason)| *reason)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gameday_algorithms::ids::{FaultId, ReplicaSetId, ServiceId};
-use gameday_algorithms::pod::container::ContainerTemplate;
+use gameday_algorithms::pod::container::{ContainerKind, ContainerTemplate};
 use gameday_algorithms::self_healing::Cause;
 use sim_core::{Bytes, Cores, Time};
 
@@ -72,6 +72,9 @@ pub struct ContainerStatus<'a> {
     pub cpu: Option<CpuUsage>,
 }
 
+/// A service and one of its replica sets, which together identify a pod template.
+pub(super) type Template = (ServiceId, ReplicaSetId);
+
 /// The containers of a service's pods: the main container's name and resource requests, and the templates of the
 /// others.
 #[derive(Clone, Debug)]
@@ -82,9 +85,32 @@ pub(super) struct PodLayout {
     pub(super) others: Vec<Arc<ContainerTemplate>>,
 }
 
+impl PodLayout {
+    /// The name and the CPU and memory requests of each container that keeps running, with its index.
+    pub(super) fn running(&self) -> impl Iterator<Item = (u8, &str, Option<Cores>, Option<Bytes>)> {
+        let others = self.others.iter().zip(1..).filter(|(other, _)| other.kind != ContainerKind::Init);
+        let others = others.map(|(other, index)| (index, other.name.as_str(), other.cpu, other.memory));
+        std::iter::once((MAIN, self.name.as_str(), self.cpu, self.memory)).chain(others)
+    }
+
+    fn position(&self, wanted: &str) -> Option<u8> {
+        let mut names = std::iter::once(&self.name).chain(self.others.iter().map(|other| &other.name));
+        names.position(|name| name == wanted).map(|index| index as u8)
+    }
+}
+
+/// The containers of a version, and the CPU limit of its main one.
+#[derive(Clone, Debug)]
+struct VersionLayout {
+    layout: PodLayout,
+    cpu_limit: Option<Cores>,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ContainerLog {
     layouts: BTreeMap<ServiceId, PodLayout>,
+    /// The versions that have their own pod template.
+    versions: BTreeMap<ReplicaSetId, VersionLayout>,
     /// The name of the container that each fault targets, for faults that name one.
     targets: BTreeMap<FaultId, String>,
     open: BTreeMap<(ServiceId, u8), ContainerStats>,
@@ -96,13 +122,29 @@ impl ContainerLog {
         self.layouts.insert(service, layout);
     }
 
-    pub(super) fn layout(&self, service: ServiceId) -> Option<&PodLayout> {
-        self.layouts.get(&service)
+    pub(super) fn set_version(&mut self, set: ReplicaSetId, layout: PodLayout, cpu_limit: Option<Cores>) {
+        self.versions.insert(set, VersionLayout { layout, cpu_limit });
     }
 
-    /// The containers of a service's pods, apart from the main one.
-    pub(super) fn others(&self, service: ServiceId) -> &[Arc<ContainerTemplate>] {
-        self.layout(service).map_or(&[], |layout| &layout.others)
+    /// The containers of the pods of a replica set of a service.
+    pub(super) fn layout(&self, (service, set): Template) -> Option<&PodLayout> {
+        self.versions.get(&set).map(|own| &own.layout).or_else(|| self.layouts.get(&service))
+    }
+
+    /// The same, apart from the main one.
+    pub(super) fn others(&self, template: Template) -> &[Arc<ContainerTemplate>] {
+        self.layout(template).map_or(&[], |layout| &layout.others)
+    }
+
+    /// The CPU limit of the main container in a replica set, given that of its service.
+    pub(super) fn cpu_limit(&self, set: ReplicaSetId, of_service: Option<Cores>) -> Option<Cores> {
+        self.versions.get(&set).map_or(of_service, |own| own.cpu_limit)
+    }
+
+    /// The indices that the containers of the service's own template have in a replica set, up to the first it lacks.
+    pub(super) fn in_service_order(&self, template: Template) -> impl Iterator<Item = u8> {
+        let others = self.layouts.get(&template.0).into_iter().flat_map(|layout| &layout.others);
+        std::iter::once(MAIN).chain(others.map_while(move |other| self.layout(template)?.position(&other.name)))
     }
 
     pub(super) fn set_target(&mut self, fault: FaultId, container: &str) {
@@ -111,18 +153,20 @@ impl ContainerLog {
 
     /// The index of the container that a fault targets in a service's pods. `None` if they have no container of that
     /// name.
-    pub(super) fn target(&self, fault: FaultId, service: ServiceId) -> Option<u8> {
-        let Some(wanted) = self.targets.get(&fault) else { return Some(MAIN) };
-        let layout = self.layout(service)?;
-        let mut names = std::iter::once(&layout.name).chain(layout.others.iter().map(|other| &other.name));
-        names.position(|name| name == wanted).map(|index| index as u8)
+    pub(super) fn target(&self, fault: FaultId, template: Template) -> Option<u8> {
+        self.targets.get(&fault).map_or(Some(MAIN), |wanted| self.layout(template)?.position(wanted))
     }
 
     /// Applies `change` to a container's statistics for the current sampling interval. Does nothing for
-    /// single-container pods.
-    pub(super) fn count(&mut self, service: ServiceId, container: u8, change: impl FnOnce(&mut ContainerStats)) {
-        if !self.others(service).is_empty() {
-            change(self.open.entry((service, container)).or_default());
+    /// single-container pods, or for a container that only a later version has.
+    pub(super) fn count(&mut self, (service, set): Template, container: u8, change: impl FnOnce(&mut ContainerStats)) {
+        let Some(layout) = self.layouts.get(&service).filter(|layout| !layout.others.is_empty()) else { return };
+        let index = match self.versions.get(&set).filter(|_| container != MAIN) {
+            Some(own) => layout.position(&own.layout.others[usize::from(container) - 1].name),
+            None => Some(container),
+        };
+        if let Some(index) = index {
+            change(self.open.entry((service, index)).or_default());
         }
     }
 

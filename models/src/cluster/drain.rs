@@ -1,12 +1,18 @@
 //! Node drains: cordons a node, evicts its pods as disruption budgets allow, and optionally removes it.
 //!
-//! As in `kubectl drain`, an eviction that a budget blocks is retried after a delay.
+//! As in `kubectl drain`, an eviction that a budget blocks is retried after a delay. The pods of DaemonSets
+//! stay, as with `--ignore-daemonsets`, and pods without a controller are evicted, as with `--force`.
+
+use std::sync::Arc;
 
 use gameday_algorithms::cluster_autoscaler::LONG_TERMINATING_EXTRA;
 use gameday_algorithms::ids::{PodId, ReplicaSetId};
 use gameday_algorithms::place::NodeId;
 use gameday_algorithms::pod::budget::{BudgetStatus, Guarded};
+use gameday_algorithms::schedule::Owner;
 use gameday_algorithms::self_healing::{Action, Affected, Cause, Incident, Recovery};
+use sim_core::order::Order;
+use sim_core::rng::mix;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
@@ -22,6 +28,13 @@ impl World {
     /// `unhealthyPodEvictionPolicy: AlwaysAllow` does.
     pub fn allow_unready_evictions(&mut self, service: ServiceId) {
         self.cluster.evict_unready.push(service);
+    }
+
+    /// Makes one disruption budget cover the pods of all `services`. Each must have the same budget in its template.
+    #[doc(hidden)]
+    pub fn share_budget(&mut self, services: &[ServiceId]) {
+        let peers: Arc<[ServiceId]> = services.into();
+        self.cluster.budget_peers.extend(services.iter().map(|service| (*service, Arc::clone(&peers))));
     }
 
     /// The periods in which disruption budgets refused evictions, in order of their start.
@@ -50,7 +63,10 @@ impl World {
     pub(crate) fn continue_drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let Some(incident) = self.cluster.node(id).drain else { return };
         let mut refused = false;
-        for pod in self.cluster.node(id).pods.clone() {
+        // The requests race each other, so chance decides which pod gets what a budget allows.
+        let mut pods = Vec::from_iter(self.cluster.pods_to_drain(id));
+        pods.order_by_key(|pod| mix(self.cluster.identity_of_pod(*pod) ^ cx.now.as_nanos()));
+        for pod in pods {
             let record = &self.cluster.pods[pod];
             if record.deleting.is_some() || record.marked {
                 continue;
@@ -81,17 +97,15 @@ impl World {
 
     /// Completes the drain of a node if it has no pods left to wait for.
     pub(crate) fn drain_done(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
-        let has_only_stuck_pods = self.cluster.has_only_stuck_pods(cx.now, id);
-        let node = self.cluster.node(id);
-        if (node.pods.is_empty() || has_only_stuck_pods)
-            && let Some(incident) = node.drain.take()
+        if (self.cluster.pods_to_drain(id).next().is_none() || self.cluster.has_only_stuck_pods(cx.now, id))
+            && let Some(incident) = self.cluster.node(id).drain.take()
         {
             cx.emit(Fact::Recovered(Recovery { incident, success: true, took: cx.now.since(incident.since) }));
             self.remove_if_scaled_down(cx, id);
         }
     }
 
-    /// Makes a node schedulable again.
+    /// Ends the drain of a node, and makes it schedulable again unless it was cordoned before the run.
     pub(crate) fn uncordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let node = self.cluster.node(id);
         let is_leaving = node.leaving.is_some() || node.drain.is_some_and(|drain| drain.cause == Cause::Reclaimed);
@@ -99,11 +113,12 @@ impl World {
             return;
         }
         let node = self.cluster.node(id);
-        node.cordoned = false;
+        let is_cordoned = node.stays_cordoned;
+        node.cordoned = is_cordoned;
         if let Some(incident) = node.drain.take() {
             cx.emit(Fact::Recovered(Recovery { incident, success: false, took: cx.now.since(incident.since) }));
         }
-        self.cluster.cordon(cx, id, false);
+        self.cluster.cordon(cx, id, is_cordoned);
         self.schedule(cx);
     }
 
@@ -121,7 +136,7 @@ impl World {
         }
         let drain = node.drain.take();
         if let Some(incident) = drain {
-            let success = node.pods.is_empty();
+            let success = self.cluster.pods_to_drain(id).next().is_none();
             cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
         }
         let cause = drain.map_or(Cause::NodeLost, |incident| incident.cause);
@@ -141,42 +156,54 @@ impl World {
                 self.remove_pod(cx, pod);
             }
         }
+        self.count_all_daemons(cx);
         self.schedule(cx);
     }
 }
 
 impl Cluster {
+    fn pods_to_drain(&self, id: NodeId) -> impl Iterator<Item = PodId> {
+        self.nodes[id].pods.iter().copied().filter(|pod| self[self[*pod].replica_set].owner != Owner::DaemonSet)
+    }
+
     /// Whether all pods on a node that is being removed are so far past their grace period that the removal stops
     /// waiting. This happens if the kubelet is dead.
     fn has_only_stuck_pods(&self, now: Time, id: NodeId) -> bool {
-        let is_over = |pod: &PodId| {
-            let record = &self.pods[*pod];
+        let is_over = |pod: PodId| {
+            let record = &self.pods[pod];
             let grace = self.replica_sets[record.replica_set].template.termination.grace_period;
             record.deleting.is_some_and(|since| since + grace + LONG_TERMINATING_EXTRA < now)
         };
-        let node = &self.nodes[id];
-        node.leaving.is_some() && node.pods.iter().all(is_over)
+        self.nodes[id].leaving.is_some() && self.pods_to_drain(id).all(is_over)
     }
 
     /// Marks a node as unschedulable or schedulable in the scheduler.
-    fn cordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cordoned: bool) {
+    pub(super) fn cordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cordoned: bool) {
         if let Some(scheduler) = &mut self.scheduler {
             scheduler.set_cordoned(cx.now, id, cordoned);
         }
     }
 
     /// Returns the status of the disruption budget, if any, that a replica set shares with the other sets of its
-    /// service.
+    /// service, and with any other services that it covers.
     pub(crate) fn budget(&self, id: ReplicaSetId) -> Option<BudgetStatus> {
         let ReplicaSet { service, template, .. } = &self.replica_sets[id];
         let budget = template.budget?;
-        let all = || self.replica_sets.iter().filter(|other| other.service == *service);
+        let services = self.budget_peers.get(service).map_or(std::slice::from_ref(service), |peers| peers);
+        let all = || services.iter().flat_map(|service| self.sets_of_service(*service));
         let healthy = |pod: &&PodId| {
             let record = &self.pods[**pod];
             record.ready && record.deleting.is_none() && !record.marked
         };
         let healthy = all().flat_map(|set| &set.pods).filter(healthy).count() as u32;
-        let scales: Vec<u32> = all().map(|set| set.desired).collect();
+        // A Deployment counts with its own size, without the surge of a rollout.
+        let scale = |set: &ReplicaSet| match set.deployment {
+            _ if set.owner == Owner::Nobody => 0,
+            Some(deployment) if set.version == 0 => self.deployments[deployment].wanted,
+            Some(_) => 0,
+            None => set.desired,
+        };
+        let scales: Vec<u32> = all().map(scale).collect();
         Some(budget.status(&Guarded { pods: all().map(|set| set.active).sum(), healthy, scales: &scales }))
     }
 }

@@ -118,8 +118,7 @@ impl Cluster {
 
     /// How many replicas of a service are ready.
     pub(crate) fn ready(&self, service: ServiceId) -> u32 {
-        let replica_sets = self.replica_sets.iter().filter(|set| set.service == service);
-        replica_sets.map(|replica_set| replica_set.ready).sum()
+        self.sets_of_service(service).map(|replica_set| replica_set.ready).sum()
     }
 }
 
@@ -130,7 +129,7 @@ impl Cluster {
 
     /// The container of a pod that a fault affects, if the pod has it.
     pub(crate) fn targeted_container(&self, fault: FaultId, pod: PodId) -> Option<u8> {
-        self.containers.target(fault, self.replica_sets[self.pods[pod].replica_set].service)
+        self.containers.target(fault, self.template_of(self.pods[pod].replica_set))
     }
 
     pub(crate) fn add_sidecar_effect(

@@ -194,7 +194,7 @@ impl Cluster {
         let mut used = 0.0;
         for id in self.replica_sets.ids() {
             let service = self.replica_sets[id].service;
-            if self.containers.others(service).is_empty() {
+            if self.containers.others((service, id)).is_empty() {
                 continue;
             }
             for index in 0..self.replica_sets[id].pods.len() {
@@ -208,7 +208,7 @@ impl Cluster {
                         ContainerKind::Init => own.is_launched() && !own.is_passed(),
                         _ => own.is_launched() && !record.is_container_ready(container),
                     };
-                    self.containers.count(service, container, |stats| {
+                    self.containers.count((service, id), container, |stats| {
                         stats.blocking += u64::from(is_blocking);
                         stats.held += own.sidecar.as_ref().map_or(0, |sidecar| sidecar.held() as u64);
                     });
@@ -222,11 +222,11 @@ impl Cluster {
     /// Records the CPU statistics of a pod's sidecars and init containers. Returns the CPU seconds that they used.
     pub(super) fn sample_containers(&mut self, now: Time, servers: &Servers, pod: PodId) -> f64 {
         let record = &mut self.pods[pod];
-        let service = self.replica_sets[record.replica_set].service;
+        let template = (self.replica_sets[record.replica_set].service, record.replica_set);
         let mut used = 0.0;
         for (sidecar, index) in record.containers.sidecars().zip(1..) {
             let usage = sidecar.sample(now, servers);
-            self.containers.count(service, index, |stats| stats.cpu = stats.cpu.plus(usage));
+            self.containers.count(template, index, |stats| stats.cpu = stats.cpu.plus(usage));
             used += usage.used;
         }
         used

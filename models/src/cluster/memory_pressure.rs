@@ -32,8 +32,9 @@ impl World {
     /// Starts the eviction checks of the kubelets, if the memory use of any container is known.
     pub(crate) fn start_kubelets(&mut self, cx: &mut Cx<'_, World>) {
         let uses_memory = |other: &Arc<ContainerTemplate>| other.usage != ContainerUsage::default();
-        let is_known = self.servers.services().entries().any(|(id, service)| {
-            service.settings.memory.is_some() || self.cluster.containers.others(id).iter().any(uses_memory)
+        let is_known = self.cluster.replica_sets.entries().any(|(id, set)| {
+            self.servers[set.service].settings.memory.is_some()
+                || self.cluster.containers.others((set.service, id)).iter().any(uses_memory)
         });
         if self.cluster.scheduler.is_some() && is_known {
             cx.after(EVICTION_MONITORING_PERIOD, Event::CheckMemory);
@@ -81,13 +82,7 @@ impl World {
     }
 
     fn mark_pressure(&mut self, cx: &mut Cx<'_, World>, id: NodeId, has_pressure: bool) {
-        let pool = self.cluster.node(id).pool.expect("scheduled nodes belong to a pool");
-        let mut taints = self.cluster.pools[pool].node.taints.clone();
-        taints.extend(has_pressure.then(|| Taint::new(PRESSURE_TAINT, Effect::NoSchedule)));
-        if let Some(scheduler) = &mut self.cluster.scheduler {
-            scheduler.set_taints(cx.now, id, taints);
-        }
-        self.schedule(cx);
+        self.set_taint(cx, id, None, has_pressure.then(|| Taint::new(PRESSURE_TAINT, Effect::NoSchedule)));
     }
 
     /// The memory that the containers of a pod use, as far as that is known.

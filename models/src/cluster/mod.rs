@@ -20,11 +20,13 @@ mod container_resource_metrics;
 mod container_stats;
 mod containers;
 mod control_plane;
+mod daemon_sets;
 mod delayed_commands;
 mod drain;
 mod fault_targets;
 mod gauges;
 mod gitops;
+mod initial_state;
 mod memory_pressure;
 mod node;
 mod per_region_clusters;
@@ -32,6 +34,7 @@ mod pod;
 mod pod_lifecycle;
 mod probing;
 mod provisioning;
+mod quotas;
 mod readiness_propagation;
 mod release;
 mod replica_set;
@@ -41,10 +44,12 @@ mod scrape_targets;
 mod sidecar;
 mod startup_dependencies;
 mod stateful_sets;
+mod taint_eviction;
 mod termination;
 mod version_defects;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 pub use api_objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
 pub(crate) use api_server_traffic::Api;
@@ -70,6 +75,8 @@ use gameday_algorithms::schedule::{PodKey, Scheduler};
 use gameday_algorithms::support::slots::Slots;
 use gameday_algorithms::support::table::{Table, found_by_id};
 pub use gauges::{ClusterGauge, PodState};
+#[doc(hidden)]
+pub use initial_state::{InitialPod, Placement, PodCondition};
 pub use memory_pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
 pub(crate) use node::Node;
 pub use pod::PodEvent;
@@ -77,6 +84,8 @@ pub(crate) use pod::PodRecord;
 pub use probing::{ProbeCheck, ProbeTemplate};
 pub(crate) use provisioning::NodeScaling;
 pub use provisioning::Provision;
+#[doc(hidden)]
+pub use quotas::QuotaAmounts;
 pub(crate) use release::{Deployment, ReleaseRecord};
 pub use release::{Release, ReleaseStatus, Version, VersionStatus};
 pub(crate) use replica_set::ReplicaSet;
@@ -90,6 +99,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{EventHandle, Seed, SimDuration, Time};
 pub use startup_dependencies::Needs;
+#[doc(hidden)]
+pub use taint_eviction::UNREACHABLE_TAINT;
 pub use version_defects::{Defects, Leak, UnderLoad};
 
 /// The metrics pipeline that reports pod resource usage to autoscalers, like the Kubernetes metrics-server.
@@ -150,6 +161,12 @@ pub(crate) struct Cluster {
     /// The services that override the cluster's endpoint lag.
     endpoint_lags: BTreeMap<ServiceId, Sampler>,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
+    /// The replica sets of each service.
+    service_sets: BTreeMap<ServiceId, Vec<ReplicaSetId>>,
+    /// The services that share a disruption budget, for each of them.
+    budget_peers: BTreeMap<ServiceId, Arc<[ServiceId]>>,
+    quotas: Vec<quotas::Quota>,
+    initial: initial_state::InitialState,
     pods: Slots<PodRecord, Pod>,
     containers: ContainerLog,
     /// The bugs configured for released versions, such as error rates and memory leaks.
@@ -220,6 +237,15 @@ impl Cluster {
         &self.replica_sets
     }
 
+    fn template_of(&self, id: ReplicaSetId) -> container_stats::Template {
+        (self.replica_sets[id].service, id)
+    }
+
+    /// The replica sets of all groups and versions of a service.
+    fn sets_of_service(&self, service: ServiceId) -> impl Iterator<Item = &ReplicaSet> + Clone {
+        self.service_sets.get(&service).into_iter().flatten().map(|id| &self.replica_sets[*id])
+    }
+
     /// Returns all nodes, including removed ones.
     pub(crate) fn nodes(&self) -> &Table<NodeId, Node> {
         &self.nodes
@@ -259,6 +285,10 @@ impl Cluster {
             gitops: gitops::Controllers::default(),
             settings,
             replica_sets: Table::default(),
+            service_sets: BTreeMap::new(),
+            budget_peers: BTreeMap::new(),
+            quotas: Vec::new(),
+            initial: initial_state::InitialState::default(),
             pods: Slots::default(),
             containers: ContainerLog::default(),
             defects: Table::default(),

@@ -2,6 +2,8 @@
 //!
 //! If a scenario declares no nodes, each pod gets a dedicated one.
 
+use std::sync::Arc;
+
 use gameday_algorithms::ids::{InjectionId, PodId, PoolId, ReplicaSetId};
 use gameday_algorithms::node::lifecycle::{Effect, LEASE_RENEW_INTERVAL, NodeView};
 use gameday_algorithms::node::remediation::Remedy;
@@ -12,6 +14,7 @@ use gameday_algorithms::support::table::Id;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
+use super::taint_eviction::AddedTaint;
 use super::{Cluster, Command};
 use crate::world::{Event, Fact, World};
 
@@ -25,6 +28,8 @@ pub(crate) struct Node {
     /// its name, and seeds its random choices.
     pub(crate) pool: Option<PoolId>,
     pub(crate) identity: u64,
+    /// The name that the scenario gives the node, if any.
+    pub(crate) name: Option<Arc<str>>,
     pub(crate) created: Time,
     /// Whether the machine is running and reachable. `changed` is when that last changed.
     pub(crate) alive: bool,
@@ -33,6 +38,17 @@ pub(crate) struct Node {
     pub(crate) ready: bool,
     /// Whether the node is cordoned, so that no new pods are scheduled on it.
     pub(crate) cordoned: bool,
+    /// Whether it was cordoned before the run, so that the end of a fault leaves it so.
+    pub(super) stays_cordoned: bool,
+    /// The time of the earliest timer for the eviction of a pod by a taint.
+    pub(super) eviction_due: Option<Time>,
+    /// The taints beyond those of its pool. `unreachable_since` is when it was tainted as lost.
+    pub(super) taints: Vec<AddedTaint>,
+    pub(super) unreachable_since: Option<Time>,
+    /// Whether the node has been down since before the run, so that the control plane has seen no heartbeat.
+    is_silent: bool,
+    /// Whether a rolling replacement has yet to remove the node.
+    pub(crate) awaits_replacement: bool,
     /// The replica sets whose image the node has or is pulling.
     pub(crate) images: Vec<ReplicaSetId>,
     /// The pods on the node, including terminating ones.
@@ -109,6 +125,25 @@ impl World {
         true
     }
 
+    /// Takes down a node that the control plane already knows to be lost when the run begins. No fault brings it back.
+    pub(super) fn begin_down(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        self.lose_node(cx, id);
+        self.cluster.node(id).is_silent = true;
+        self.set_node_ready(cx, id, false);
+    }
+
+    /// The names of the nodes that have one.
+    #[doc(hidden)]
+    pub fn node_names(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.cluster.nodes.entries().filter_map(|(id, node)| Some((id, node.name.as_deref()?)))
+    }
+
+    /// The number of nodes that a rolling replacement has yet to reach or to drain.
+    #[doc(hidden)]
+    pub fn nodes_to_replace(&self) -> usize {
+        self.cluster.nodes.iter().filter(|node| node.awaits_replacement && !node.removed).count()
+    }
+
     /// Brings a node back. Its kubelet removes the terminating pods and restarts the others.
     pub(crate) fn revive_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let was_fenced = self.cluster.remediation.forget(id);
@@ -119,7 +154,7 @@ impl World {
             self.release_volumes(cx, id);
         }
         let node = self.cluster.node(id);
-        if node.alive || node.removed {
+        if node.alive || node.removed || node.is_silent {
             return;
         }
         (node.alive, node.changed) = (true, cx.now);
@@ -207,7 +242,7 @@ impl World {
                 node: id,
                 zone: node.place.zone,
                 created: node.created,
-                heartbeat: Some((self.cluster.renewed(cx.now, node), true)),
+                heartbeat: (!node.is_silent).then(|| (self.cluster.renewed(cx.now, node), true)),
             });
         }
         let mut effects = Vec::new();
@@ -221,8 +256,13 @@ impl World {
             match effect {
                 Effect::Unreachable { node } | Effect::NotReady { node } => self.set_node_ready(cx, node, false),
                 Effect::Ready { node } => self.set_node_ready(cx, node, true),
-                Effect::Evict { node } => self.evict_all(cx, node),
-                Effect::Taint { .. } | Effect::Untaint { .. } | Effect::Zone { .. } => {}
+                Effect::Evict { node } => self.end_default_toleration(cx, node),
+                Effect::Taint { node } => {
+                    self.cluster.node(node).unreachable_since = Some(cx.now);
+                    self.evict_intolerant_pods(cx, node);
+                }
+                Effect::Untaint { node } => self.cluster.node(node).unreachable_since = None,
+                Effect::Zone { .. } => {}
             }
         }
         self.remediate(cx);

@@ -4,7 +4,7 @@ use gameday_algorithms::ids::{ReplicaId, ReplicaSetId};
 use gameday_algorithms::place::NodeId;
 use gameday_algorithms::pod::Phase;
 use gameday_algorithms::self_healing::{Action, Affected, Cause, Incident};
-use sim_core::{EventHandle, RequestRng, Time};
+use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use super::Cluster;
 use super::containers::{Container, Containers, MAIN};
@@ -18,6 +18,11 @@ pub(crate) struct PodRecord {
     pub(crate) serial: u32,
     pub(crate) phase: Phase,
     pub(crate) created: Time,
+    /// How long the pod had existed when the run began.
+    pub(super) age: SimDuration,
+    /// The node to which a pod of a DaemonSet is tied.
+    pub(super) home: Option<NodeId>,
+    pub(super) is_never_ready: bool,
     /// The node that the scheduler has chosen.
     pub(crate) assigned: Option<NodeId>,
     /// The node that the pod is bound to. `replica` is the replica that it runs there.
@@ -66,12 +71,15 @@ impl Cluster {
     /// The record of a new pod of a replica set.
     pub(super) fn pod_record(&self, now: Time, replica_set: ReplicaSetId, serial: u32, rng: RequestRng) -> PodRecord {
         let owner = &self.replica_sets[replica_set];
-        let others = self.containers.others(owner.service);
+        let others = self.containers.others((owner.service, replica_set));
         PodRecord {
             replica_set,
             serial,
             phase: Phase::Pending,
             created: now,
+            age: SimDuration::ZERO,
+            home: None,
+            is_never_ready: owner.is_never_ready,
             assigned: None,
             node: None,
             replica: None,

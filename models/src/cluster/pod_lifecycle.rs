@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use gameday_algorithms::ids::{PodId, ReplicaId, ServiceId};
+use gameday_algorithms::ids::{PodId, ReplicaId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::{NodeId, Place, Reachability};
 use gameday_algorithms::pod::Phase;
 use gameday_algorithms::pod::container::{CONTAINERS_MAX, ContainerKind, ContainerTemplate};
@@ -41,13 +41,34 @@ impl World {
     pub fn set_containers(
         &mut self,
         service: ServiceId,
-        (name, cpu, memory): (&str, Option<Cores>, Option<Bytes>),
+        main: (&str, Option<Cores>, Option<Bytes>),
         others: Vec<ContainerTemplate>,
     ) {
+        let layout = self.pod_layout(main, others);
+        self.cluster.containers.set_layout(service, layout);
+    }
+
+    /// Does the same for one version of a service, whose main container has `cpu_limit`.
+    #[doc(hidden)]
+    pub fn set_version_containers(
+        &mut self,
+        id: ReplicaSetId,
+        main: (&str, Option<Cores>, Option<Bytes>),
+        cpu_limit: Option<Cores>,
+        others: Vec<ContainerTemplate>,
+    ) {
+        let layout = self.pod_layout(main, others);
+        self.cluster.containers.set_version(id, layout, cpu_limit);
+    }
+
+    fn pod_layout(
+        &mut self,
+        (name, cpu, memory): (&str, Option<Cores>, Option<Bytes>),
+        others: Vec<ContainerTemplate>,
+    ) -> PodLayout {
         assert!(others.len() <= CONTAINERS_MAX, "a pod has too many containers");
         others.iter().flat_map(|other| &other.egress).for_each(|to| self.requests.route_through_sidecars(*to));
-        let others = others.into_iter().map(Arc::new).collect();
-        self.cluster.containers.set_layout(service, PodLayout { name: name.to_owned(), cpu, memory, others });
+        PodLayout { name: name.to_owned(), cpu, memory, others: others.into_iter().map(Arc::new).collect() }
     }
 
     /// Handles a timer of a pod or of its main container.
@@ -82,7 +103,8 @@ impl World {
     pub(crate) fn occupy(&mut self, cx: &mut Cx<'_, World>, pod: PodId, node: NodeId) {
         self.cluster.node(node).pods.push(pod);
         let place = self.cluster.node(node).place;
-        let replica_set = &mut self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
+        let set = self.cluster.pods[pod].replica_set;
+        let replica_set = &mut self.cluster.replica_sets[set];
         if let Some(count) = replica_set.in_zone(place.zone) {
             *count += 1;
         }
@@ -102,7 +124,7 @@ impl World {
         let share = Some(template.cpu_share).filter(|share| *share < 1.0);
         // Give the main container the pod's CPU request minus the requests of sidecars that use CPU. The requests of
         // idle sidecars stay with the main container, because a node shares CPU by each pod's total request.
-        let busy = self.cluster.containers.others(service).iter().filter(|other| other.uses_cpu());
+        let busy = self.cluster.containers.others((service, set)).iter().filter(|other| other.uses_cpu());
         let request = template.requests.unwrap_or_default().cpu.as_milli();
         let request =
             Cores::milli(busy.filter_map(|other| other.cpu).map(Cores::as_milli).fold(request, u64::saturating_sub));
@@ -110,7 +132,8 @@ impl World {
         let shared = self.cluster.node(node);
         let node = shared.pool.map(|_| (node, shared.allocatable.cpu));
         let phase = self.cluster.pods[pod].rng.branch(CFS_PHASE).number();
-        self.servers.attach_cpu(cx.now, id, PodCpu { node, request, share, phase });
+        let limit = self.cluster.containers.cpu_limit(set, self.servers[service].cpu.limit);
+        self.servers.attach_cpu(cx.now, id, PodCpu { node, request, limit, share, phase });
         let record = &mut self.cluster.pods[pod];
         (record.node, record.replica) = (Some(place.node), Some(id));
         record.containers.sidecars().for_each(|sidecar| sidecar.attach(cx.now, &mut self.servers, id, node));
@@ -163,7 +186,7 @@ impl World {
             Some(pod) => self.cluster.pod(pod).is_some_and(|pod| pod.is_active()),
             None => !owner.vacant.contains(id),
         };
-        let sets = self.cluster.replica_sets().iter().filter(|set| set.service == service);
+        let sets = self.cluster.sets_of_service(service);
         let desired: u32 = sets.map(|set| set.desired).sum();
         let share = desired.div_ceil(of_subset.len() as u32) as usize;
         let home = owner.regions.iter().position(|region| *region == place.region);

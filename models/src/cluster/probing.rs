@@ -210,6 +210,7 @@ impl World {
             return;
         }
         let ready = node.is_some_and(|node| node.ready)
+            && !record.is_never_ready
             && record.containers.ids().all(|container| record.is_container_ready(container));
         self.set_ready(cx, pod, ready);
     }

@@ -162,8 +162,14 @@ impl World {
             return self.cluster.overdue.push((pool, order));
         }
         scaling.starting.remove(index);
+        self.join(cx, pool, place);
+    }
+
+    /// Adds a node to a pool during the run. `place` is as for [`Cluster::add_node`].
+    pub(crate) fn join(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, place: Option<usize>) {
         let node = self.cluster.add_node(cx.now, pool, place);
         self.cluster.schedule_reclaim(cx, node);
+        self.count_all_daemons(cx);
         self.schedule(cx);
     }
 
@@ -192,6 +198,19 @@ impl World {
 }
 
 impl Cluster {
+    /// Draws the time that a new node takes to join the pool of `id`. It is zero for a dedicated node.
+    pub(crate) fn provisioning_time(&mut self, id: NodeId) -> SimDuration {
+        let Some(pool) = self.nodes[id].pool else { return SimDuration::ZERO };
+        let provision = &mut self.pools[pool].provision;
+        provision.delay.draw(&mut provision.rng)
+    }
+
+    /// Whether a fault keeps new nodes from joining the zone or the pool of `id`.
+    pub(crate) fn is_closed(&self, id: NodeId) -> bool {
+        let node = &self.nodes[id];
+        self.lost_zones.contains(&node.place.zone) || node.pool.is_some_and(|pool| self.lost_pools.contains(&pool))
+    }
+
     /// Schedules the reclaim of the initial spot nodes, and the cluster autoscaler's first scan.
     pub(crate) fn start_pools(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.nodes.ids() {

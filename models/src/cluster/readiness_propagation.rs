@@ -199,7 +199,7 @@ impl World {
         if !own.listens() {
             let is_stopping = record.deleting.is_some();
             let is_starting = own.state() == Container::Running;
-            self.cluster.containers.count(service, proxy, |stats| {
+            self.cluster.containers.count((service, record.replica_set), proxy, |stats| {
                 stats.failed_stopping += u64::from(is_stopping);
                 stats.refused_starting += u64::from(is_starting);
             });

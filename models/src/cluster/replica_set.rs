@@ -9,7 +9,7 @@ use gameday_algorithms::place::{Place, RegionId, ZoneId};
 use gameday_algorithms::pod::Resources;
 use gameday_algorithms::pod::budget::DisruptionBudget;
 use gameday_algorithms::pod::termination::Termination;
-use gameday_algorithms::schedule::{BudgetId, ClassId};
+use gameday_algorithms::schedule::{BudgetId, ClassId, Owner, Toleration};
 use gameday_algorithms::self_healing::Incident;
 use gameday_algorithms::stateful::{Stall, StatefulSet};
 use gameday_algorithms::support::slots::SlotId;
@@ -17,6 +17,7 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
+use super::quotas::Refused;
 use super::stateful_sets::Decision;
 use super::{Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
@@ -68,6 +69,12 @@ pub(crate) struct ReplicaSet {
     /// the set's disruption budget.
     pub(crate) class: Option<ClassId>,
     pub(crate) budget: Option<BudgetId>,
+    pub(super) owner: Owner,
+    /// The tolerations of its pods, each with the time for which it holds against a `NoExecute` taint.
+    pub(super) tolerations: Vec<(Toleration, Option<SimDuration>)>,
+    /// Whether none of its pods becomes ready.
+    pub(super) is_never_ready: bool,
+    pub(crate) refused: Refused,
     pub(crate) desired: u32,
     /// All pods, including terminating ones, in order of creation.
     pub(crate) pods: Vec<PodId>,
@@ -79,7 +86,7 @@ pub(crate) struct ReplicaSet {
     pub(crate) creating: u32,
     /// The number of active pods whose deletion has been issued and not applied yet.
     pub(crate) marked: u32,
-    serial: u32,
+    pub(super) serial: u32,
     /// The number of this set's pods in each zone, indexed like `template.zones`.
     pub(crate) spread: Vec<Vec<u32>>,
     /// The random stream from which the pods' streams are derived.
@@ -112,12 +119,17 @@ impl World {
         owner.replica_sets += 1;
         let rng = RequestRng::new(self.cluster.seed.stream(&stream).next_u64());
         let spread = template.zones.iter().map(|zones| vec![0; zones.len()]).collect();
+        self.cluster.service_sets.entry(service).or_default().push(self.cluster.replica_sets.next_id());
         self.cluster.replica_sets.push(ReplicaSet {
             service,
             spread,
             template,
             class: None,
             budget: None,
+            owner: Owner::Replicated,
+            tolerations: Vec::new(),
+            is_never_ready: false,
+            refused: Refused::default(),
             desired: replicas,
             pods: Vec::new(),
             active: 0,
@@ -181,21 +193,6 @@ impl World {
         self.queue_sync(self.cluster.pods[pod].replica_set);
     }
 
-    /// Creates the pods that run at time zero.
-    pub(crate) fn start_replica_sets(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
-        for id in self.cluster.replica_sets.ids() {
-            for _ in 0..self.cluster.replica_sets[id].desired {
-                let pod = self.new_pod(cx.now, id);
-                if !self.cluster.await_node(cx.now, pod) {
-                    self.assign_dedicated_node(cx, pod);
-                    self.cluster.mount_volume(pod);
-                    self.begin_running(cx, pod);
-                }
-            }
-        }
-        self.place_first_pods(cx, stopped);
-    }
-
     /// Sets the desired size of a replica set or, if its service has releases, of all versions together.
     pub(crate) fn scale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
         let changed = match self.cluster.replica_sets[id].deployment {
@@ -223,6 +220,7 @@ impl World {
         if changed {
             let service = replica_set.service;
             self.chaos.occurred(cx, Occurrence::Scaled(service));
+            self.retry_refused_pods(cx, id);
         }
         self.reconcile(cx, id);
         changed
@@ -257,17 +255,24 @@ impl World {
         }
     }
 
-    /// Creates a pod and schedules it. Returns false if it is no longer needed.
+    /// Creates a pod and schedules it. Returns false if it is no longer needed, or a quota refuses it.
     pub(crate) fn create_pod(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) -> bool {
+        if self.cluster.refuses_pod(cx, id) {
+            return false;
+        }
         self.cluster.replica_sets[id].creating -= 1;
         let admitted = match self.cluster.stateful_set(id) {
             Some(_) => self.cluster.admit_ordinal(id),
             None => self.cluster.replica_sets[id].admit(),
         };
         let Some((serial, incident)) = admitted else { return false };
+        let home = if self.cluster[id].owner == Owner::DaemonSet { self.cluster.daemon_home(id) } else { None };
+        if home.is_none() && self.cluster[id].owner == Owner::DaemonSet {
+            return false;
+        }
         let pod = self.new_pod(cx.now, id);
         let record = &mut self.cluster.pods[pod];
-        (record.serial, record.incident) = (serial, incident);
+        (record.serial, record.incident, record.home) = (serial, incident, home);
         if self.cluster.await_node(cx.now, pod) {
             self.schedule(cx);
         } else {
@@ -276,7 +281,7 @@ impl World {
         true
     }
 
-    fn new_pod(&mut self, now: Time, id: ReplicaSetId) -> PodId {
+    pub(super) fn new_pod(&mut self, now: Time, id: ReplicaSetId) -> PodId {
         let replica_set = &mut self.cluster.replica_sets[id];
         let serial = replica_set.serial;
         replica_set.serial += 1;
@@ -308,7 +313,7 @@ impl World {
 
     /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if every zone
     /// in which the pod could run and reach its volume is down.
-    fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
+    pub(super) fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
         let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
         let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));
         let excluded: Vec<ZoneId> = far.map(|(_, zone)| zone).chain(&self.cluster.lost_zones).copied().collect();
@@ -336,7 +341,7 @@ impl ReplicaSet {
     }
 
     /// Returns the number of active pods that are not marked for deletion.
-    fn staying(&self) -> u32 {
+    pub(super) fn staying(&self) -> u32 {
         self.active - self.marked
     }
 

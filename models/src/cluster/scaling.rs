@@ -2,7 +2,6 @@
 
 use gameday_algorithms::ids::{ComponentId, PodId, ReplicaSetId, ServiceId, WorkloadId};
 use gameday_algorithms::pod::Resources;
-use gameday_algorithms::pod::container::ContainerKind;
 use gameday_algorithms::scale::hpa::controller::Conditions;
 use gameday_algorithms::scale::{Bounds, ContainerReading, Decision, PodReading, PodSample, Reading, Scale};
 use sim_core::sim::Cx;
@@ -135,7 +134,7 @@ impl World {
             let metrics = &mut self.cluster.pods[pod].containers[container].metrics;
             match scrape {
                 Some(scrape) => metrics.record(scrape, started, delay),
-                None => metrics.miss(),
+                None => metrics.miss(now, delay),
             }
         }
     }
@@ -221,18 +220,24 @@ impl Cluster {
         pods: &[PodId],
         reading: Reading<'_>,
     ) -> Decision {
-        let read = |container| pods.iter().map(|pod| self.pod_reading(now, *pod, container)).collect::<Vec<_>>();
-        let mut whole = read(MAIN);
-        let Some(layout) = self.containers.layout(self.replica_sets[id].service) else {
+        let mut whole = Vec::from_iter(pods.iter().map(|pod| self.pod_reading(now, *pod, MAIN)));
+        let Some(layout) = self.containers.layout(self.template_of(id)) else {
             return scale.decide(now, &Reading { pods: &whole, ..reading });
         };
-        let mut containers = vec![ContainerReading::new(&layout.name, layout.cpu, layout.memory, whole.clone())];
-        for (other, index) in layout.others.iter().zip(1..).filter(|(other, _)| other.kind != ContainerKind::Init) {
-            containers.push(ContainerReading::new(&other.name, other.cpu, other.memory, read(index)));
-        }
-        if !layout.others.is_empty() {
-            for (index, pod) in whole.iter_mut().enumerate() {
-                *pod = total(*pod, containers.iter().map(|container| &container.pods[index]));
+        let new = |(_, name, cpu, memory)| ContainerReading::new(name, cpu, memory, Vec::new());
+        let mut containers = Vec::from_iter(layout.running().map(new));
+        for (pod, whole) in pods.iter().zip(&mut whole) {
+            let own = self.containers.layout(self.template_of(self.pods[*pod].replica_set)).unwrap_or(layout);
+            let read = |(index, _, cpu, memory): (u8, &str, Option<Cores>, Option<Bytes>)| {
+                let requests = Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() };
+                PodReading { requests: Some(requests), ..self.pod_reading(now, *pod, index) }
+            };
+            for container in &mut containers {
+                let found = own.running().find(|(_, name, ..)| *name == container.name);
+                container.pods.push(found.map_or(PodReading { sample: None, ..*whole }, read));
+            }
+            if !own.others.is_empty() {
+                *whole = total(*whole, own.running().map(read));
             }
         }
         scale.decide_per_container(now, &Reading { pods: &whole, ..reading }, &containers)
@@ -255,7 +260,7 @@ impl Cluster {
 
 /// Combines the autoscaler readings of a pod's `containers` into one for the whole pod. Resource requests and usage are
 /// summed, and the other fields come from `main`, the main container's reading.
-fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>) -> PodReading {
+fn total(main: PodReading, containers: impl Iterator<Item = PodReading>) -> PodReading {
     let add = |sum: Resources, cpu: Cores, memory: Bytes| Resources {
         cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),
         memory: Bytes::new(sum.memory.count().saturating_add(memory.count())),

@@ -1,7 +1,10 @@
 //! Runs the scheduler: places pending pods on nodes, and adds and removes the nodes of pools.
 
+use std::sync::Arc;
+
 use gameday_algorithms::ids::{PodId, PoolId, ReplicaSetId};
 use gameday_algorithms::place::{NodeId, Place};
+use gameday_algorithms::schedule::defaults::HOSTNAME_KEY;
 use gameday_algorithms::schedule::{
     Attempt, ClassId, ClassSpec, NodeSpec, PodKey, Scheduler, SchedulerSettings, Selector, Unfit,
 };
@@ -34,6 +37,8 @@ pub struct Pool {
     pub(super) on_demand: f64,
     /// The index in `places` for the next node.
     turn: usize,
+    /// The names of the first nodes.
+    names: Vec<Arc<str>>,
 }
 
 impl Pool {
@@ -42,7 +47,14 @@ impl Pool {
         assert!(!places.is_empty(), "a node pool needs a location");
         let name = name.to_owned();
         let resized = Time::ZERO;
-        Pool { node, name, places, provision, made: 0, size: 0, resized, on_demand: 0.0, turn: 0 }
+        Pool { node, name, places, provision, made: 0, size: 0, resized, on_demand: 0.0, turn: 0, names: Vec::new() }
+    }
+
+    /// Names the pool's first nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_names(self, names: &[String]) -> Pool {
+        Pool { names: names.iter().map(|name| name.as_str().into()).collect(), ..self }
     }
 }
 
@@ -74,19 +86,30 @@ impl World {
             let selector = Selector::labels(labels);
             replica_set.budget = Some(scheduler.cluster_mut().add_budget(&class.namespace, selector));
         }
+        replica_set.owner = class.owner;
+        replica_set.tolerations = class.tolerations.iter().map(|own| (own.clone(), None)).collect();
         replica_set.class = Some(scheduler.add_class(class));
     }
 
     /// Schedules the pods that exist when the run begins. They skip startup and are marked as running at once.
-    pub(crate) fn place_first_pods(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
+    pub(crate) fn place_first_pods(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        stopped: &dyn Fn() -> bool,
+        is_starting: &dyn Fn(PodId) -> bool,
+    ) {
         while let Some(attempt) = self.cluster.scheduler.as_mut().and_then(|scheduler| scheduler.next(cx.now)) {
             match attempt {
                 Attempt::Bind { pod, node, .. } => {
                     let pod = SlotId::from_word(pod.0);
                     self.cluster.pods[pod].assigned = Some(node);
                     self.settle_on(cx, pod, node);
-                    self.cluster.mount_volume(pod);
-                    self.begin_running(cx, pod);
+                    if is_starting(pod) {
+                        self.cluster.launch(cx, pod);
+                    } else {
+                        self.cluster.mount_volume(pod);
+                        self.begin_running(cx, pod);
+                    }
                 }
                 Attempt::Preempt { .. } => {}
                 Attempt::Unschedulable { pod, .. } => self.cluster.emit_unschedulable(cx, pod),
@@ -167,6 +190,7 @@ impl World {
             // not yet detected the failure.
             self.end_containers(cx, pod, None);
         }
+        self.evict_intolerant_pods(cx, node);
         true
     }
 
@@ -191,12 +215,14 @@ impl Cluster {
             pool.turn = (turn + 1) % pool.places.len();
         }
         let (place, labels) = &pool.places[place.unwrap_or(turn)];
-        let name = format!("{}-{}", pool.name, pool.made);
+        let given = pool.names.get(pool.made as usize).cloned();
+        let name = given.as_deref().map_or_else(|| format!("{}-{}", pool.name, pool.made), str::to_owned);
         let mut spec = pool.node.named(&name);
         spec.labels.extend(labels.iter().cloned());
         pool.made += 1;
         let mut node = Node::new(now, Place { node: self.nodes.next_id(), ..*place });
         (node.pool, node.identity, node.allocatable) = (Some(id), hash_name(&name), spec.allocatable);
+        node.name = given;
         let scheduler = self.scheduler.as_mut().expect("a world with pools has a scheduler");
         let node_id = scheduler.add_node(now, &spec);
         assert_eq!(self.nodes.push(node), node_id, "scheduler and cluster must agree on node ids");
@@ -212,6 +238,8 @@ impl Cluster {
         let Some(class) = self.class_of(pod) else { return false };
         let class = self.class_with_volume(pod, class);
         let Some(scheduler) = &mut self.scheduler else { return false };
+        let home = self.pods[pod].home;
+        let class = home.map_or(class, |node| scheduler.cluster_mut().pinned(class, HOSTNAME_KEY, node));
         scheduler.push(now, PodKey(pod.word()), class);
         true
     }

@@ -61,7 +61,7 @@ impl Cluster {
         let unreachable = needs.iter().find(|service| !self.reaches(servers, links, own, **service));
         let Some(&service) = unreachable.or(proxy.and(needs.first())) else { return false };
         if let Some(proxy) = proxy.filter(|_| unreachable.is_none() && !replica_set.template.needs.waits) {
-            self.containers.count(replica_set.service, proxy, |stats| stats.failed_startups += 1);
+            self.containers.count((replica_set.service, record.replica_set), proxy, |stats| stats.failed_startups += 1);
         }
         let record = &mut self.pods[pod];
         let affected = Affected::Pod(record.replica_set, record.serial);
@@ -86,7 +86,7 @@ impl Cluster {
         // ignored.
         let Some(sidecar) = containers.ids().find(is_down).filter(|_| containers[MAIN].runs()) else { return false };
         let is_starting = containers[sidecar].state() == Container::Running;
-        self.containers.count(self.replica_sets[record.replica_set].service, sidecar, |stats| {
+        self.containers.count(self.template_of(record.replica_set), sidecar, |stats| {
             stats.refused_egress += 1;
             stats.failed_stopping += u64::from(record.deleting.is_some());
             stats.refused_starting += u64::from(is_starting);

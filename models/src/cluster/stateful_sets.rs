@@ -11,9 +11,7 @@ use std::collections::BTreeMap;
 use gameday_algorithms::ids::{PodId, ReplicaSetId};
 use gameday_algorithms::rollout::earlier;
 use gameday_algorithms::self_healing::{Affected, Incident};
-use gameday_algorithms::stateful::{
-    Claim, Controller, Member, PodManagement, Readiness, Spec, Stall, StatefulSet, Step,
-};
+use gameday_algorithms::stateful::{Claim, Controller, Member, Readiness, Spec, Stall, StatefulSet, Step};
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
@@ -141,12 +139,7 @@ impl Cluster {
         let (current, update, rolling) = self.revisions(head);
         let max_unavailable = rolling.map_or(1, |rolling| rolling.max_unavailable.of_rounded_down(replicas).max(1));
         let running = &self.stateful.sets[&head];
-        // Apply `minReadySeconds` only with `OrderedReady` pod management, as Kubernetes 1.31 does.
-        let min_ready = if running.settings.pod_management == PodManagement::OrderedReady {
-            rolling.map_or(running.min_ready, |rolling| rolling.min_ready)
-        } else {
-            SimDuration::ZERO
-        };
+        let min_ready = rolling.map_or(running.min_ready, |rolling| rolling.min_ready);
         (Spec { replicas, current, update, max_unavailable }, min_ready)
     }
 

@@ -6,7 +6,7 @@ use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::Reachability;
 use gameday_algorithms::pod::delete_rank::{Deletable, DeleteRank};
 use gameday_algorithms::pod::termination::{OnTerm, Termination};
-use gameday_algorithms::schedule::PodKey;
+use gameday_algorithms::schedule::{Owner, PodKey};
 use gameday_algorithms::self_healing::{Action, Affected, Cause, Incident};
 use sim_core::sim::Cx;
 use sim_core::{Draw, SimDuration, Time};
@@ -55,6 +55,11 @@ impl World {
             self.stop_pod(cx, pod);
         } else if node.is_none_or(|node| self.cluster.nodes[node].alive) {
             self.remove_pod(cx, pod);
+        }
+        match self.cluster[id].owner {
+            Owner::DaemonSet => self.count_daemons(cx, id),
+            Owner::Nobody if cause.is_some() => _ = self.scale(cx, id, self.cluster.wanted(id).saturating_sub(1)),
+            _ => {}
         }
         self.reconcile(cx, id);
         true
@@ -220,7 +225,7 @@ impl World {
     /// Ends the process of a container, and fails the requests that depend on that process.
     fn end_process(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, outcome: Option<Outcome>) {
         let record = &mut self.cluster.pods[pod];
-        let service = self.cluster.replica_sets[record.replica_set].service;
+        let (set, service) = (record.replica_set, self.cluster.replica_sets[record.replica_set].service);
         let containers = &mut record.containers;
         let ran = containers[container].exit(cx);
         if ran && container == MAIN {
@@ -242,7 +247,7 @@ impl World {
         let is_early = record.deleting.is_some() && containers[MAIN].runs();
         let failed = held.len() as u64 + self.reset_proxied(cx, replica);
         if is_early {
-            self.cluster.containers.count(service, container, |stats| stats.failed_stopping += failed);
+            self.cluster.containers.count((service, set), container, |stats| stats.failed_stopping += failed);
         }
         self.set_reachability(cx, replica, left);
         held.into_iter().for_each(|task| self.abort_task(cx, task, outcome));
@@ -293,6 +298,7 @@ impl World {
         }
         self.cluster.pods.remove(pod);
         self.touch(id);
+        self.retry_refused_pods(cx, id);
         if let Some(node) = node {
             self.vacate(cx, node, pod);
         }
@@ -317,9 +323,13 @@ impl Cluster {
     fn back_off(&mut self, now: Time, pod: PodId, container: u8) -> SimDuration {
         let record = &mut self.pods[pod];
         let (backoff, cause) = record.containers[container].back_off(now);
-        self.containers.count(self.replica_sets[record.replica_set].service, container, |stats| {
-            (stats.restarts, stats.cause) = (stats.restarts + 1, cause.or(Some(Cause::NodeLost)));
-        });
+        self.containers.count(
+            (self.replica_sets[record.replica_set].service, record.replica_set),
+            container,
+            |stats| {
+                (stats.restarts, stats.cause) = (stats.restarts + 1, cause.or(Some(Cause::NodeLost)));
+            },
+        );
         backoff
     }
 
@@ -346,8 +356,9 @@ impl Cluster {
             record.is_active() && !record.marked
         };
         let pods: Vec<PodId> = replica_set.pods.iter().copied().filter(can_go).collect();
-        let ranked: Vec<Deletable> = pods.iter().map(|&pod| self.deletable(pod)).collect();
-        let order = DeleteRank::default().order(now, &ranked);
+        let lead = pods.iter().map(|pod| self.pods[*pod].age).max().unwrap_or_default();
+        let ranked: Vec<Deletable> = pods.iter().map(|&pod| self.deletable(pod, lead)).collect();
+        let order = DeleteRank::default().order(now + lead, &ranked);
         let mut order: Vec<(u16, PodId)> = order.into_iter().map(|index| (shard(pods[index]), pods[index])).collect();
         let mut sizes = vec![0; order.iter().map(|(shard, _)| usize::from(*shard) + 1).max().unwrap_or(0)];
         order.iter().for_each(|(shard, _)| sizes[usize::from(*shard)] += 1);
@@ -361,11 +372,14 @@ impl Cluster {
         (0..count).map_while(next).collect()
     }
 
-    fn deletable(&self, pod: PodId) -> Deletable {
+    /// A pod as the ranking sees it, on a clock that began `lead` before the run.
+    fn deletable(&self, pod: PodId, lead: SimDuration) -> Deletable {
         let record = &self.pods[pod];
+        let shifted = |time: Time| time + if time == Time::ZERO { lead - record.age } else { lead };
+        // The pods of all versions of a Deployment count, as in `getIndirectlyRelatedPods`.
         let is_sibling = |other: &PodId| {
             let other = &self.pods[*other];
-            other.replica_set == record.replica_set && other.is_active()
+            self.head_of(other.replica_set) == self.head_of(record.replica_set) && other.is_active()
         };
         let node = record.node.map(|node| &self.nodes[node]);
         Deletable {
@@ -374,9 +388,9 @@ impl Cluster {
             ready: record.ready,
             cost: 0,
             colocated: node.map_or(0, |node| node.pods.iter().filter(|pod| is_sibling(pod)).count() as u32),
-            ready_since: record.ready.then_some(record.ready_changed),
+            ready_since: record.ready.then_some(shifted(record.ready_changed)),
             restarts: record.containers.restarts(),
-            created: Some(record.created),
+            created: Some(shifted(record.created)),
             id: record.rng.branch(0).next_u64(),
         }
     }

@@ -19,6 +19,7 @@ pub(crate) struct PodCpu {
     /// The pod's node and that node's CPU capacity, if the pod shares a node with other pods.
     pub(crate) node: Option<(NodeId, Cores)>,
     pub(crate) request: Cores,
+    pub(crate) limit: Option<Cores>,
     /// A CPU limit as a fraction of the replica's cores.
     pub(crate) share: Option<f64>,
     /// A random number that sets the phase of the control group's quota periods.
@@ -84,7 +85,7 @@ impl Servers {
         let service = &self.services[replica.service];
         replica.shared_cores = service.shared_cores();
         let of_share = pod.share.zip(replica.cores()).map(|(share, cores)| (share * f64::from(cores) * 1e3) as u64);
-        let limit = service.cpu.limit.or(of_share.map(Cores::milli));
+        let limit = pod.limit.or(of_share.map(Cores::milli));
         let PodCpu { node, request, phase, .. } = pod;
         let cores = replica.shared_cores;
         let is_event_loop = service.cpu.event_loop;

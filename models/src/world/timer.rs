@@ -5,6 +5,7 @@
 //! such an id.
 
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId};
+use gameday_algorithms::place::NodeId;
 use sim_core::sim::Cx;
 
 use super::{Event, World};
@@ -21,10 +22,12 @@ pub(crate) enum Subsystem {
     Rework,
     GitOps,
     ControlPlane,
+    Quota,
+    TaintEviction,
 }
 
 impl Subsystem {
-    const ALL: [Subsystem; 9] = [
+    const ALL: [Subsystem; 11] = [
         Subsystem::Remote,
         Subsystem::StatefulSet,
         Subsystem::Volume,
@@ -34,6 +37,8 @@ impl Subsystem {
         Subsystem::Rework,
         Subsystem::GitOps,
         Subsystem::ControlPlane,
+        Subsystem::Quota,
+        Subsystem::TaintEviction,
     ];
 
     /// Creates a timer event that delivers `token` to this subsystem when it fires.
@@ -55,6 +60,8 @@ impl World {
             Some(Subsystem::Rework) => self.push_correction(cx, token),
             Some(Subsystem::GitOps) => self.reconcile_with_git(cx, token),
             Some(Subsystem::ControlPlane) => self.wake_members(cx, token as usize),
+            Some(Subsystem::Quota) => self.end_quota_backoff(cx, ReplicaSetId(token as u16)),
+            Some(Subsystem::TaintEviction) => self.evict_intolerant_pods(cx, NodeId(token as u32)),
             None => self.with_component(cx, id, |component, env| component.wake(env, token)),
         }
     }

@@ -1,9 +1,11 @@
 //! Finds the gaps of a scenario that one replication exposed.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::{Allowance, Exposure};
-use language::text::{Code, Problem};
+use language::layout::{Layout, each_call};
+use language::schema::{Allowance, Exposure, PodCondition, PodOwner, split_reference};
+use language::text::{Code, Problem, key};
 use language::validate::{self, KnownGap};
 use models::cluster::ReplicaSetId;
 use models::self_healing::Affected;
@@ -41,12 +43,52 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
         found.push(ExposedGap { subject, is_allowed, ..ExposedGap::new(ConditionKind::NoEffect, problem) });
     }
     found.extend(scenario.min_resilience_score.map(|_| unscored()));
+    let cluster = &replication.measure.cluster;
+    // A drain that a budget blocks is reported as such, and more time would not end it.
+    if cluster.nodes_to_replace > 0 && !cluster.refusals.iter().any(|own| own.is_open(replication.end)) {
+        let message = format!("the run ends with {} of the nodes still to be replaced", cluster.nodes_to_replace);
+        let problem = Problem::new(Code::Unmeasured, "duration", message).help("lengthen the run, or raise `surge`");
+        found.push(ExposedGap::new(ConditionKind::Gap, problem));
+    }
+    found.extend(unobserved_losses(layout, inputs, replication));
     let gaps = validate::gaps(scenario, inputs).into_iter();
     let gaps = gaps.filter(|gap| gap.is_scheduled || occurred(layout, replication, gap));
     found.extend(
         gaps.map(|gap| ExposedGap { service: gap.service, ..ExposedGap::new(ConditionKind::Gap, gap.problem) }),
     );
     found
+}
+
+/// Finds the services of a live cluster that nothing calls, and that end the run without a ready pod or, for a
+/// StatefulSet, without a majority. The real system may well need them.
+fn unobserved_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Vec<ExposedGap> {
+    let (scenario, extensions) = (layout.scenario, &inputs.extensions);
+    let mut unready: BTreeMap<usize, usize> = BTreeMap::new();
+    for (set, _) in &replication.measure.cluster.unready {
+        *unready.entry(layout.pods[usize::from(set.0)].service.0.into()).or_default() += 1;
+    }
+    let mut called = BTreeSet::new();
+    if !unready.is_empty() {
+        each_call(scenario, &mut |_, to, _| _ = called.insert(split_reference(to).0.to_owned()));
+    }
+    let loss = |(index, unready): (usize, usize)| {
+        let (name, service) = scenario.services.get_index(index)?;
+        let pods = extensions.running(name);
+        let before = pods.iter().filter(|pod| pod.condition == PodCondition::Ready).count();
+        let after = pods.len().saturating_sub(unready);
+        let needed = if service.stateful.is_some() { pods.len() / 2 + 1 } else { 1 };
+        (after < needed && before >= needed && !called.contains(name) && extensions.owner(name) != PodOwner::Nobody)
+            .then(|| {
+                let message = format!(
+                    "{name} ends the run with {after} of its {} pods ready, and no call shows what that breaks",
+                    pods.len()
+                );
+                let problem = Problem::new(Code::Unmeasured, format!("services.{}", key(name)), message)
+                    .help("add the calls to it, or remove its `running` if nothing needs it");
+                ExposedGap { service: Some(name.clone()), ..ExposedGap::new(ConditionKind::Gap, problem) }
+            })
+    };
+    unready.into_iter().filter_map(loss).collect()
 }
 
 /// The subject of the gap that stands until the scorecard has checked the scenario's minimum score.

@@ -2,6 +2,7 @@
 
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::chaos::{AROUND, ActionRecord, ChaosMeter, InjectionRecord};
+use gameday_engine::measure::cluster::ClusterMeter;
 use gameday_engine::measure::cluster::RecoveryEnd;
 use language::layout::Layout;
 use models::self_healing::Affected;
@@ -77,12 +78,13 @@ fn since(time: Option<Time>, begun: Time) -> String {
 
 /// The names of an injection's first few pods or nodes, and the number of the others. If it hit none, the names of its
 /// Raft members.
-fn victims(layout: &Layout<'_>, record: &InjectionRecord) -> String {
+fn victims(layout: &Layout<'_>, cluster: &ClusterMeter, record: &InjectionRecord) -> String {
     if record.hit.is_empty() {
         let members = record.reach.members.iter().map(|(group, id)| layout.member(*group, *id));
         return members.collect::<Vec<_>>().join("; ");
     }
-    let mut named: Vec<String> = record.hit.iter().take(NAMED).map(|victim| affected(layout, *victim)).collect();
+    let mut named: Vec<String> =
+        record.hit.iter().take(NAMED).map(|victim| affected(layout, cluster, *victim)).collect();
     let more = (record.victims as usize).saturating_sub(named.len());
     if more > 0 {
         named.push(format!("{more} more"));
@@ -91,10 +93,10 @@ fn victims(layout: &Layout<'_>, record: &InjectionRecord) -> String {
 }
 
 /// The name of a pod or node in healing.csv and other tables.
-pub(super) fn affected(layout: &Layout<'_>, affected: Affected) -> String {
+pub(super) fn affected(layout: &Layout<'_>, cluster: &ClusterMeter, affected: Affected) -> String {
     match affected {
         Affected::Pod(replica_set, serial) => format!("{}-{serial}", layout.pods[usize::from(replica_set.0)].name),
-        Affected::Node(node) => format!("node-{}", node.0),
+        Affected::Node(node) => cluster.node_name(node),
     }
 }
 
@@ -110,7 +112,7 @@ pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
             seconds(record.begun),
             record.ended.map_or_else(String::new, seconds),
             record.victims.to_string(),
-            victims(layout, record),
+            victims(layout, &replication.measure.cluster, record),
             since(record.detected, record.begun),
             since(record.recovered, record.begun),
             before,
@@ -145,7 +147,7 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     };
     for record in &chaos.injections {
         let title = &layout.faults[usize::from(record.fault.0)];
-        note(record.begun, 0, "strike", title, victims(layout, record));
+        note(record.begun, 0, "strike", title, victims(layout, cluster, record));
         if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
             note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
         }
@@ -181,12 +183,12 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     }
     for (log, what) in [(&cluster.elected, "elected"), (&cluster.stepped_down, "stepped down")] {
         for (time, leader) in &log.0 {
-            note(*time, 2, what, &affected(layout, *leader), String::new());
+            note(*time, 2, what, &affected(layout, cluster, *leader), String::new());
         }
     }
     for (time, (pod, service)) in &cluster.missing_dependencies.0 {
         let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("the service exists");
-        note(*time, 4, "cannot start", &affected(layout, *pod), format!("dependency {needed} is unavailable"));
+        note(*time, 4, "cannot start", &affected(layout, cluster, *pod), format!("dependency {needed} is unavailable"));
     }
     for (time, renewed) in &cluster.dns_updates.0 {
         note(*time, 2, if *renewed { "names renewed" } else { "names not renewed" }, "API", String::new());
@@ -211,7 +213,7 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         let grain = if recovery.took < SimDuration::from_secs(60) { 1_000_000 } else { 1_000_000_000 };
         let took = SimDuration::from_nanos(recovery.took.as_nanos() / grain * grain);
         let how = format!("{} ({}), {took}", incident.action.label(), incident.cause.label());
-        note(*time, 4, what, &affected(layout, incident.affected), how);
+        note(*time, 4, what, &affected(layout, cluster, incident.affected), how);
     }
     for (time, scaling) in &cluster.scalings.0 {
         let subject = &layout.pods[usize::from(scaling.replica_set.0)].name;

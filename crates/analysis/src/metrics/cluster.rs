@@ -297,7 +297,7 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
     let cluster = &replication.measure.cluster;
     let seconds = |time: Time| time.as_secs_f64().to_string();
     let recoveries = cluster.recoveries.0.iter().map(|(time, (recovery, end))| {
-        let what = chaos::affected(layout, recovery.incident.affected);
+        let what = chaos::affected(layout, cluster, recovery.incident.affected);
         let why = recovery.incident.cause.label();
         let action = recovery.incident.action.label();
         let success = match end {
@@ -327,6 +327,17 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
         Table::new("scaling", "t_s,deployment,from,to,reason", scalings.collect()),
         chaos::faults(layout, replication),
     ];
+    let placed = cluster.placement.iter().map(|((node, set), [first, last])| {
+        vec![
+            cluster.node_name(*node),
+            layout.pods[usize::from(set.0)].name.clone(),
+            first.to_string(),
+            last.to_string(),
+        ]
+    });
+    if !cluster.placement.is_empty() {
+        tables.push(Table::new("placement", "node,deployment,pods_at_start,pods_at_end", placed.collect()));
+    }
     tables.extend(super::stateful_set_stalls::table(layout, replication));
     tables.extend(super::gitops::table(layout, replication));
     if !scenario.actions.is_empty() {

@@ -25,6 +25,9 @@ impl Assembly<'_> {
             {
                 fault.disruption = Box::new(SlowResponse::new(*slow));
             }
+            if let Some((_, settings)) = self.inputs.extensions.drain_variants(index).next() {
+                fault.disruption = settings.build(&context);
+            }
             let fault = fault.until(spec.until, &context);
             let id = world.add_fault(match spec.people {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),

@@ -16,6 +16,7 @@ use models::world::World;
 use sim_core::{Distribution, Draw, RequestRng, SimDuration};
 
 use super::Assembly;
+use super::pod_rules::PodSet;
 
 /// The call sites of a service's probes, in the order of [`Service::probes`].
 pub(super) type ProbeSites = Vec<Option<SiteId>>;
@@ -104,14 +105,17 @@ impl Assembly<'_> {
         }
         let others = pod.containers.iter().map(|container| self.container(container, &pod)).collect();
         world.set_containers(id, (service.main_container(name), pod.cpu, pod.memory), others);
+        let rules = &self.inputs.extensions.template(self.scenario, name, service.first_version()).1;
         for (number, group) in service.all_groups().into_iter().enumerate() {
             let replica_set = world.add_replica_set(id, group.replicas, self.template(service, &group, sites));
             if let Some(stateful) = service.stateful {
                 world.set_stateful(replica_set, stateful, service.filled_rollout().min_ready());
             }
-            if !self.scenario.nodes.is_empty() {
-                world.set_class(replica_set, self.class(name, service, (number, &group), &pod, None));
-            }
+            self.add_pod_rules(
+                world,
+                replica_set,
+                &PodSet { name, service, rules, number, group: &group, version: None },
+            );
             let autoscaler = group.autoscaler.as_ref().unwrap_or(&service.autoscaler);
             if let Some((scale, sources)) = self.autoscaler(id, autoscaler) {
                 world.set_autoscaler(replica_set, scale, sources);
@@ -119,7 +123,7 @@ impl Assembly<'_> {
         }
     }
 
-    fn container(&self, container: &PodContainer, pod: &Pod) -> ContainerTemplate {
+    pub(super) fn container(&self, container: &PodContainer, pod: &Pod) -> ContainerTemplate {
         let sampler = |distribution: &Distribution| distribution.sampler(&self.inputs.recordings);
         let mut template = ContainerTemplate::default();
         template.name.clone_from(&container.name);

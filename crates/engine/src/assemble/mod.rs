@@ -4,9 +4,11 @@ mod chaos;
 mod cluster;
 mod components;
 mod connections;
+mod initial_state;
 mod nodes;
 mod operator_config_changes;
 mod pipelines;
+mod pod_rules;
 mod releases;
 mod request_plan;
 
@@ -72,6 +74,8 @@ impl Assembly<'_> {
             self.add_replica_sets(&mut world, id, (name, service), sites);
         }
         self.add_releases(&mut world, &probes);
+        self.add_shared_limits(&mut world);
+        self.add_initial_state(&mut world);
         self.add_gitops(&mut world);
         self.add_components(&mut world, components, &distances);
         let objectives = Objective::of_workloads(scenario);

@@ -7,6 +7,7 @@ use sim_core::Time;
 
 use super::Assembly;
 use super::cluster::ProbeSites;
+use super::pod_rules::PodSet;
 
 impl Assembly<'_> {
     /// Adds the releases to `world`. Their services must have been added already. `probes` holds the call sites of each
@@ -16,6 +17,8 @@ impl Assembly<'_> {
         for (release, title) in self.scenario.releases.iter().zip(&self.layout.releases) {
             let (index, name, service) =
                 self.scenario.services.get_full(&release.service).expect("validated services exist");
+            let (own, rules) = &self.inputs.extensions.template(self.scenario, name, &release.version.name);
+            let service = own.as_ref().unwrap_or(service);
             let groups = service.all_groups();
             let group = groups.first().expect("a service has a group");
             let head = self.layout.pods_of(self.layout.service(name)).next().expect("a service has pods");
@@ -37,11 +40,15 @@ impl Assembly<'_> {
             let added = cluster::Release { at, version, rollout, slow: release.slow, migration, again };
             let (_, added) = world.add_release(head, added);
             assert_eq!(added, pods, "replica set IDs match the layout");
-            if !self.scenario.nodes.is_empty() && is_new {
-                let pod = service.filled_pod();
-                for number in usize::from(pods.0)..usize::from(pods.0) + sets {
-                    let class = self.class(name, service, (number, group), &pod, Some(&release.version));
-                    world.set_class(ReplicaSetId(number as u16), class);
+            for number in (usize::from(pods.0)..usize::from(pods.0) + sets).filter(|_| is_new) {
+                let id = ReplicaSetId(number as u16);
+                let version = Some(&release.version);
+                self.add_pod_rules(world, id, &PodSet { name, service, rules, number, group, version });
+                if own.is_some() {
+                    let pod = service.filled_pod();
+                    let others = pod.containers.iter().map(|container| self.container(container, &pod)).collect();
+                    let main = (service.main_container(name), pod.cpu, pod.memory);
+                    world.set_version_containers(id, main, pod.cpu_limit, others);
                 }
             }
         }

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use models::api;
 use models::chaos::FaultId;
+use models::cluster::Placement;
 use models::cluster::{ClusterGauge, Command, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
 use models::consensus::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
 use models::pipeline::Reworked;
+use models::place::NodeId;
 use models::pod::probe::ProbeKind;
 use models::raft::check::Rule;
 use models::raft::{MemberId, Role, Term};
@@ -67,6 +69,11 @@ pub struct ClusterMeter {
     pub refusals: Vec<RefusedEvictions>,
     /// The replica set of each pod that is not ready at the end of the run, with the reason.
     pub unready: Vec<(ReplicaSetId, Unready)>,
+    /// The names of the nodes that have one.
+    pub node_names: BTreeMap<NodeId, String>,
+    pub placement: Placement,
+    /// The number of nodes that a rolling replacement had not finished at the end of the run.
+    pub nodes_to_replace: usize,
     /// The periods in which pods of StatefulSets could not run.
     pub stalls: Vec<Stall>,
     /// The pipeline pushes that fixed an earlier push.
@@ -283,6 +290,14 @@ impl ClusterMeter {
         self.pending_actions = world.pending_actions().collect();
         self.delayed = world.delayed_commands(now);
         self.unready = world.unready_pods().collect();
+        self.node_names = world.node_names().map(|(id, name)| (id, name.to_owned())).collect();
+        self.placement = world.placement();
+        self.nodes_to_replace = world.nodes_to_replace();
+    }
+
+    /// The name of a node in results.
+    pub fn node_name(&self, node: NodeId) -> String {
+        self.node_names.get(&node).cloned().unwrap_or_else(|| format!("node-{}", node.0))
     }
 
     /// Records how long a control plane decision waited before it took effect.

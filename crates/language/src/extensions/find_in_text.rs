@@ -17,19 +17,25 @@ pub(super) struct Occurrence {
     pub(super) value: Range<usize>,
 }
 
+/// The occurrences in the order of the text.
 pub(super) fn occurrences(source: &Source) -> Vec<Occurrence> {
     let text = source.text();
     let mut found = Vec::new();
     // Parse the text only if it mentions a setting's name, because parsing every variant would slow down sweeps. Syntax
     // errors are left for the typed parser to report.
-    if settings().iter().any(|setting| text.contains(setting.field().name()))
+    let is_mentioned = |setting: &&&dyn Declaration| {
+        setting.field().path.rsplit('.').all(|step| step.starts_with('*') || text.contains(step))
+    };
+    let mentioned = Vec::from_iter(settings().iter().filter(is_mentioned));
+    if !mentioned.is_empty()
         && let Ok(outline) = Outline::parse(text)
     {
-        for &setting in settings() {
+        for &setting in mentioned {
             let steps: Vec<&str> = setting.field().path.split('.').collect();
             Search { text, setting, path: Path::default(), found: &mut found }.follow(&outline.root, &steps);
         }
     }
+    found.sort_by_key(|own| own.field.start);
     found
 }
 

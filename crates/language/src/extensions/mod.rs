@@ -40,6 +40,7 @@ use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use indexmap::IndexMap;
+use models::chaos::{ReplaceNodes, TaintNodes};
 use models::plugin::Registration;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -49,11 +50,38 @@ use crate::schema::allow::ALLOW;
 use crate::schema::gaps::NOT_MODELLED;
 use crate::schema::service_role::ROLE;
 use crate::schema::unknowns::UNKNOWNS;
-use crate::schema::{Unknown, UnknownRange};
+use crate::schema::{Unknown, UnknownRange, initial_state, pod_rules};
 use crate::text::{self, Diagnostic, Source};
 
 /// Every setting that is declared here instead of in a type of the schema.
-const SETTINGS: &[&dyn Declaration] = &[&ALLOW, &NOT_MODELLED, &UNKNOWNS, &ROLE, &WHOLE];
+const SETTINGS: &[&dyn Declaration] = &[
+    &ALLOW,
+    &NOT_MODELLED,
+    &UNKNOWNS,
+    &ROLE,
+    &WHOLE,
+    &REPLACE,
+    &TAINT,
+    &initial_state::ZONE_NAMES,
+    &initial_state::NODE_NAMES,
+    &initial_state::CORDONED,
+    &initial_state::DOWN,
+    &initial_state::RUNNING,
+    &pod_rules::OWNER,
+    &pod_rules::SHARED_BUDGET,
+    &pod_rules::QUOTAS,
+    &pod_rules::VERSION_POD,
+    &pod_rules::HOST_PORTS,
+    &pod_rules::PREEMPTS,
+    &pod_rules::OVERHEAD,
+    &pod_rules::STAYS_FOR,
+    &pod_rules::MIN_DOMAINS,
+    &pod_rules::HONOR_TAINTS,
+    &pod_rules::HONOR_AFFINITY,
+    &pod_rules::PER_VERSION,
+    &pod_rules::COUNTED,
+    &pod_rules::SAME_VERSION,
+];
 
 /// Extends a `Slow` fault to its target's `Sleep` steps.
 const WHOLE: Setting<bool> = Setting::new(
@@ -61,6 +89,19 @@ const WHOLE: Setting<bool> = Setting::new(
     "faults.*.whole",
     "Whether a `Slow` fault stretches the whole of its target's own response time: `Sleep` steps as well as `Work`. \
      Calls to other services and waits for components keep their speed. Default: false.",
+);
+
+const REPLACE: Setting<ReplaceNodes> = Setting::new(
+    "Drain",
+    "faults.*.what.Drain.replace",
+    "Makes the fault a cluster upgrade, which replaces the target nodes in turn. Default: all are drained at once, and \
+     stay in the cluster.",
+);
+const TAINT: Setting<TaintNodes> = Setting::new(
+    "Drain",
+    "faults.*.what.Drain.taint",
+    "Gives the target nodes this taint until the fault ends, in place of the cordon and the evictions of a drain. \
+     Default: none.",
 );
 
 /// The provider of the strategies that gameday itself registers.
@@ -211,6 +252,14 @@ impl Extensions {
         self.get(&WHOLE, &format!("faults[{fault}]")) == Some(&true)
     }
 
+    /// What the `Drain` fault with this index does in place of a plain drain, if anything.
+    #[doc(hidden)]
+    pub fn drain_variants(&self, fault: usize) -> impl Iterator<Item = (&'static str, &dyn models::chaos::Settings)> {
+        let owner = format!("faults[{fault}].what");
+        let replace = self.get(&REPLACE, &owner).map(|own| (REPLACE.field.name(), own as _));
+        replace.into_iter().chain(self.get(&TAINT, &owner).map(|own| (TAINT.field.name(), own as _)))
+    }
+
     /// Removes the values in and below the struct, list or map at `path`.
     pub fn remove(&mut self, path: &str) {
         self.values.retain(|(owner, _), _| below(owner, path).is_none());
@@ -246,9 +295,14 @@ impl Extensions {
     /// Parses the declared settings in the scenario `source`.
     pub(crate) fn read(source: &Source) -> Result<Extensions, Diagnostic> {
         let mut values = BTreeMap::new();
-        for Occurrence { setting, owner, value, .. } in occurrences(source) {
-            let parsed = setting.parse(&source.without(&[0..value.start, value.end..source.text().len()]))?;
-            values.insert((owner, setting.field().path), Entry { parsed, text: source.text()[value].to_owned() });
+        let found = occurrences(source);
+        for (index, Occurrence { setting, owner, value, .. }) in found.iter().enumerate() {
+            // A value such as a pod template can have declared settings of its own.
+            let nested = found[index + 1..].iter().map(|own| own.field.clone()).take_while(|own| own.end <= value.end);
+            let outside = std::iter::once(0..value.start).chain(nested).chain(Some(value.end..source.text().len()));
+            let parsed = setting.parse(&source.without(&Vec::from_iter(outside)))?;
+            let text = source.text()[value.clone()].to_owned();
+            values.insert((owner.clone(), setting.field().path), Entry { parsed, text });
         }
         let mut extensions = Extensions { values, guessed: IndexMap::new() };
         extensions.settle_overridden_unknowns(source);
@@ -289,9 +343,10 @@ fn below<'a>(path: &'a str, ancestor: &str) -> Option<&'a str> {
     path.strip_prefix(ancestor).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// The scenario `source` without the declared settings. Diagnostics keep their locations.
+/// The scenario `source` without the declared settings, and without the names of nodes and zones in targets. Diagnostics
+/// keep their locations.
 pub(crate) fn remove_from(source: &Source) -> Source {
-    without(source, &[Role::Simulation, Role::Verdict])
+    crate::named_targets::remove_from(without(source, &[Role::Simulation, Role::Verdict]))
 }
 
 /// The scenario `source` without the settings that only relax the verdict.
@@ -302,7 +357,7 @@ pub(crate) fn remove_optional_from(source: &Source) -> Source {
 fn without(source: &Source, roles: &[Role]) -> Source {
     let found = occurrences(source).into_iter().filter(|found| roles.contains(&found.setting.field().role));
     let mut fields: Vec<_> = found.map(|found| found.field).collect();
-    fields.sort_by_key(|field| field.start);
+    fields.dedup_by(|inner, outer| inner.end <= outer.end);
     if fields.is_empty() { source.clone() } else { source.without(&fields) }
 }
 
@@ -323,9 +378,14 @@ pub(crate) fn scenario_schema() -> serde_json::Value {
     for (field, mut property) in properties {
         property.insert("description".to_owned(), field.description.into());
         let owner = if field.owner == "Scenario" { &mut schema } else { &mut schema["$defs"][field.owner] };
-        let known = owner["properties"].as_object_mut().expect("the owner is a struct of the schema");
+        assert_eq!(owner["type"], "object", "the owner of {} is a struct of the schema", field.path);
+        let fields = owner.as_object_mut().map(|own| own.entry("properties").or_insert(serde_json::json!({})));
+        let known = fields.and_then(serde_json::Value::as_object_mut).expect("a struct has named fields");
         let replaced = known.insert(field.name().to_owned(), property.to_value());
         assert_eq!(replaced.is_some(), field.role == Role::Details, "{} exists only if it has details", field.path);
+    }
+    for field in ["node", "zone"] {
+        schema["$defs"]["Target"]["properties"][field]["type"] = serde_json::json!(["integer", "string", "null"]);
     }
     schema
 }

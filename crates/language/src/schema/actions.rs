@@ -57,7 +57,7 @@ impl Action {
     }
 
     /// The action's `name`, or else a generated title such as "Scale shop to 1000".
-    pub(super) fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let title = || {
             let what = self.deed.words().or_else(|| self.target.describe()).unwrap_or_default();
             format!("{} {what}", self.deed.name()).trim_end().to_owned()

@@ -5,6 +5,7 @@
 
 mod connections;
 mod limits;
+mod pod_rules;
 mod quorum_protection;
 
 use models::rollout::Rollout;

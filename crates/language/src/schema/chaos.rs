@@ -181,12 +181,12 @@ pub struct Target {
     pub component: Option<String>,
     /// Restricts the selection to this region. Default: any region.
     pub region: Option<String>,
-    /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0.
-    /// Default: any zone.
+    /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0,
+    /// and can be given by their `zone_names`. Default: any zone.
     pub zone: Option<u16>,
     /// Restricts the selection to this node pool. Default: any pool.
     pub pool: Option<String>,
-    /// Selects one node by its number, as shown in the output file `healing.csv`. Default: any node.
+    /// Selects one node by its name or its number, as shown in the output file `healing.csv`. Default: any node.
     pub node: Option<u32>,
     /// Number of matching targets to pick at random (the blast radius). Default: all of them.
     pub count: Option<u32>,
@@ -200,7 +200,7 @@ pub struct Target {
 
 impl Target {
     /// A short description, such as "2 of shop europe". `None` for an empty target.
-    pub(super) fn describe(&self) -> Option<String> {
+    pub(crate) fn describe(&self) -> Option<String> {
         let Target {
             service,
             labels,

@@ -20,7 +20,7 @@ const FACTOR: u64 = 4;
 /// The worker threads of a proxy, as in Istio's default `concurrency`.
 const THREADS_DEFAULT: u32 = 2;
 
-/// A sidecar or init container. It has its own requests, limits, probes and restart backoff. Follows Kubernetes 1.33.
+/// A sidecar or init container. It has its own requests, limits, probes and restart backoff. Follows Kubernetes 1.34.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

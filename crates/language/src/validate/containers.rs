@@ -26,18 +26,23 @@ impl Check<'_> {
         let scenario = self.scenario;
         for (name, service) in &scenario.services {
             let path = format!("services.{}", key(name));
-            self.container_names(&format!("{path}.pod"), name, service);
-            for (index, container) in service.pod.containers.iter().enumerate() {
-                let path = format!("{path}.pod.containers[{index}]");
-                self.container_resources(&path, container);
-                self.container_lifecycle(&path, container);
-                self.container_egress(&path, service, container);
-            }
+            self.pod_containers(&path, name, service);
             for (field, hpa) in service.hpas() {
                 self.container_metrics(&format!("{path}.{field}"), name, service, hpa);
             }
         }
         self.targeted_containers();
+    }
+
+    /// Checks the containers of a service or one of its versions, which is at `path`.
+    pub(super) fn pod_containers(&mut self, path: &str, name: &str, service: &Service) {
+        self.container_names(&format!("{path}.pod"), name, service);
+        for (index, container) in service.pod.containers.iter().enumerate() {
+            let path = format!("{path}.pod.containers[{index}]");
+            self.container_resources(&path, container);
+            self.container_lifecycle(&path, container);
+            self.container_egress(&path, service, container);
+        }
     }
 
     /// Checks the containers that faults and actions name.

@@ -1,16 +1,30 @@
 //! Warns about disruption budgets that never allow an eviction, and so block every node drain.
 
+use std::collections::BTreeMap;
+
 use models::pod::budget::Guarded;
 
 use super::fault_targets::replicas_max;
+use crate::extensions::Extensions;
 use crate::schema::{Scenario, Service};
 use crate::text::{Code, Problem, key};
 
 /// Returns a warning for each budget that allows no eviction even if the service has all its replicas ready. The
 /// scenario must be valid.
 pub fn strict_budgets(scenario: &Scenario) -> Vec<Problem> {
+    strict_budgets_with(scenario, &Extensions::default())
+}
+
+/// Returns the same as [`strict_budgets`], but counts the replicas of all services that share a budget.
+pub(super) fn strict_budgets_with(scenario: &Scenario, extensions: &Extensions) -> Vec<Problem> {
+    let mut shared: BTreeMap<&String, u32> = BTreeMap::new();
+    for (name, service) in &scenario.services {
+        if let Some(total) = extensions.shared_budget(name).map(|budget| shared.entry(budget).or_default()) {
+            *total = total.saturating_add(replicas_max(service));
+        }
+    }
     let problem = |(name, service): (&String, &Service)| {
-        let replicas = replicas_max(service);
+        let replicas = extensions.shared_budget(name).map_or_else(|| replicas_max(service), |budget| shared[budget]);
         let status = service.budget?.status(&Guarded { pods: replicas, healthy: replicas, scales: &[replicas] });
         let message = format!(
             "the disruption budget of {name} never allows an eviction: {} must stay ready, and it has at most {replicas}",

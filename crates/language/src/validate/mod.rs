@@ -23,12 +23,14 @@ mod faults;
 mod gaps;
 mod gitops;
 mod ineffective_faults;
+mod initial_state;
 mod limitations;
 mod millicores;
 mod monitoring;
 mod nested_pool_use;
 mod nodes;
 mod pipelines;
+mod pod_rules;
 mod prometheus_names;
 mod recorded_cpu_time;
 mod releases;
@@ -104,6 +106,8 @@ pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     check.search();
     check.releases();
     check.pipelines();
+    check.initial_state();
+    check.pod_rules();
     if check.problems.is_empty() {
         check.problems.extend(dependency_cycles::find(scenario));
     }

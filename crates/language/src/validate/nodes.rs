@@ -1,5 +1,6 @@
 //! Validates node pools and pod placement constraints, and checks that every pod fits on some node.
 
+use models::cluster::UNREACHABLE_TAINT;
 use models::schedule::Labels;
 use sim_core::{Bytes, Cores};
 
@@ -138,7 +139,9 @@ impl Check<'_> {
     pub(super) fn placement(&mut self, path: &str, service: &Service) {
         let Pod { labels, nodes, spread, near, apart, tolerations, .. } = &service.pod;
         let path = format!("{path}.pod");
-        let has_constraints = !(spread.is_empty() && near.is_empty() && apart.is_empty() && tolerations.is_empty())
+        // A dedicated node can be lost too.
+        let has_constraints = !(spread.is_empty() && near.is_empty() && apart.is_empty())
+            || tolerations.iter().any(|own| own.key != UNREACHABLE_TAINT)
             || *nodes != Default::default();
         if has_constraints && self.scenario.nodes.is_empty() {
             self.invalid(
@@ -193,7 +196,8 @@ impl Check<'_> {
     pub(super) fn fits_some_node(&mut self, name: &str, service: &Service) {
         let path = &format!("services.{}.pod", key(name));
         let nodes = &self.scenario.nodes;
-        if nodes.is_empty() {
+        // Pods that are listed without a node are pending in the real cluster too.
+        if nodes.is_empty() || !self.inputs.extensions.running(name).is_empty() {
             return;
         }
         let filled = service.filled_pod();

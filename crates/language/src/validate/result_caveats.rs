@@ -24,13 +24,12 @@ pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     found.extend(super::overloads(scenario, inputs));
     found.extend(super::deadlocks(scenario));
     found.extend(super::unmeasured(inputs));
-    found.extend(super::strict_budgets(scenario));
+    found.extend(super::disruption_budgets::strict_budgets_with(scenario, &inputs.extensions));
     found.extend(super::connection_hazards(scenario));
     found.extend(super::unused_statuses(scenario));
     found.extend(super::blocked_ejections(scenario));
     found.extend(assumed_holds(scenario));
     found.extend(super::held_releases(scenario));
-    found.extend(super::ignored_min_ready(scenario));
     found.extend(super::unapplied_releases(scenario));
     found.extend(ignored_weights(scenario));
     found.extend(ignored_consumer_settings(scenario));

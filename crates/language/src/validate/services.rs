@@ -3,6 +3,7 @@
 use models::scale::Autoscaler;
 
 use super::{Check, REPLICAS_MAX};
+use crate::schema::initial_state::RUNNING;
 use crate::schema::{Group, Service, Step, walk};
 use crate::text::{Code, key};
 
@@ -77,7 +78,7 @@ impl Check<'_> {
     }
 
     fn replicas(&mut self, path: &str, service: &Service) {
-        if service.replicas == Some(0) {
+        if service.replicas == Some(0) && !self.inputs.extensions.get(&RUNNING, path).is_some_and(Vec::is_empty) {
             self.zero_replicas(&format!("{path}.replicas"), &service.autoscaler);
         }
         if service.replicas.is_some() && !service.groups.is_empty() {

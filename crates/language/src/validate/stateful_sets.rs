@@ -4,7 +4,7 @@
 use models::amount::Amount;
 use models::rollout::Rollout;
 use models::rollout::sync::PodReplacement;
-use models::stateful::{PodManagement, StatefulUpdate, VolumeScope};
+use models::stateful::{StatefulUpdate, VolumeScope};
 
 use super::Check;
 use super::fault_targets::replicas_max;
@@ -38,21 +38,10 @@ pub fn held_releases(scenario: &Scenario) -> Vec<Problem> {
     scenario.services.iter().filter_map(problem).collect()
 }
 
-/// Returns a warning for each StatefulSet whose releases set `min_ready` without effect, because `Parallel` pod
-/// management does not wait for it. The scenario must be valid.
-pub fn ignored_min_ready(scenario: &Scenario) -> Vec<Problem> {
-    let problem = |(name, service): (&String, &Service)| {
-        let releases = scenario.releases.iter().filter(|release| release.service == *name);
-        let mut rollouts = releases.filter_map(|release| release.rollout.as_ref().or(service.rollout.as_ref()));
-        let waits =
-            rollouts.any(|rollout| matches!(rollout, Rollout::Rolling(rolling) if rolling.min_ready.as_nanos() > 0));
-        service.stateful.filter(|stateful| waits && stateful.pod_management == PodManagement::Parallel)?;
-        let message =
-            format!("with Parallel, an update of {name} does not wait for `min_ready`, as in Kubernetes 1.31");
-        let path = format!("services.{}.stateful.pod_management", key(name));
-        Some(Problem::new(Code::Unmeasured, path, message).help("use OrderedReady, or delay the readiness probe"))
-    };
-    scenario.services.iter().filter_map(problem).collect()
+/// Returns no warnings, because every pod management policy waits for `min_ready` in Kubernetes 1.34.
+#[doc(hidden)]
+pub fn ignored_min_ready(_: &Scenario) -> Vec<Problem> {
+    Vec::new()
 }
 
 impl Check<'_> {

@@ -288,6 +288,19 @@ impl World {
         true
     }
 
+    /// Begins the run in the middle of the release of `newer`. `sizes` are the pod counts of the first version and of
+    /// that one.
+    pub(super) fn resume_release(&mut self, cx: &mut Cx<'_, World>, newer: ReplicaSetId, sizes: [u32; 2]) {
+        let found = self.cluster.releases.entries().find(|(_, release)| release.replica_set == newer);
+        let (id, &ReleaseRecord { deployment, .. }) = found.expect("a version has a release");
+        for (set, size) in [self.cluster.head_of(newer), newer].into_iter().zip(sizes) {
+            let set = &mut self.cluster.replica_sets[set];
+            set.desired = size;
+            self.cluster.deployments[deployment].requested_sizes[usize::from(set.version)] = size;
+        }
+        self.begin_release(cx, id);
+    }
+
     /// Moves a replica set into one of its service's two traffic subsets (stable or canary). Any pods that it has in
     /// the other subset are deleted.
     fn enter_subset(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, subset: u8) {

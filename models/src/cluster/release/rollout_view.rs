@@ -95,7 +95,8 @@ impl Cluster {
             if !record.is_active() {
                 view.ending += 1;
             } else if record.ready {
-                let available = record.ready_changed + min_ready;
+                // The pods with which the run begins have been ready for long enough.
+                let available = if record.ready_changed == Time::ZERO { now } else { record.ready_changed + min_ready };
                 // With a traffic router, count a pod as available only once the load balancer uses it, so that traffic
                 // is not shifted too early.
                 let counts = available <= now && (!routes || is_routed(pod));

@@ -37,7 +37,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("cold-cache", Some(("readers", 480.0, 685.0, 32.0, "wait at connections < overload at database < cold cache at pages"))),
     ("cold-model", Some(("people", 1_550.0, 1_760.0, 91.0, "wait at gpus"))),
     ("consumer-lag", None),
-    ("control-plane-down", Some(("customers", 340.0, 635.0, 53.0, "overload at shop < lost node at shop"))),
+    ("control-plane-down", Some(("customers", 340.0, 610.0, 57.0, "overload at shop < lost node at shop"))),
     ("durability", None),
     ("failover-loses-writes", None),
     ("ensemble", None),

@@ -8,8 +8,8 @@
 //!
 //! Source: Kubernetes, pkg/controller/nodelifecycle/node_lifecycle_controller.go and pkg/controller/tainteviction.
 //!
-//! Simplifications: lease renewals and node status updates are one signal, the queue advances at each check instead of
-//! every 100 ms, and all pods have the same toleration.
+//! Simplifications: lease renewals and node status updates are one signal, and the queue advances at each check instead
+//! of every 100 ms. Only the default toleration is timed here.
 
 use std::collections::BTreeMap;
 
@@ -31,8 +31,8 @@ pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);
 pub struct LifecycleSettings {
     /// The time between checks of node health. Default: 5s. Upstream: Kubernetes `--node-monitor-period`.
     pub monitor_period: SimDuration,
-    /// The time without a heartbeat after which a node is marked unreachable. Default: 40s (50s in newer Kubernetes
-    /// releases). Upstream: Kubernetes `--node-monitor-grace-period`.
+    /// The time without a heartbeat after which a node is marked unreachable. Default: 40s. Kubernetes has 50s since
+    /// 1.32, which `gameday import` writes for a cluster with Node objects. Upstream: Kubernetes `--node-monitor-grace-period`.
     pub monitor_grace_period: SimDuration,
     /// The time after which a new node that has never sent a heartbeat is marked unreachable. Default: 60s.
     /// Upstream: Kubernetes `--node-startup-grace-period`.
@@ -49,7 +49,8 @@ pub struct LifecycleSettings {
     /// The percentage of unready nodes at which a zone is in partial disruption, provided that more than two are
     /// unready. Default: 55%. Upstream: Kubernetes `--unhealthy-zone-threshold`.
     pub unhealthy_zone_threshold: Ratio,
-    /// The time that pods stay on a tainted node before they are evicted. Default: 300s.
+    /// The time that pods stay on a tainted node before they are evicted, unless they have their own toleration for
+    /// `node.kubernetes.io/unreachable`. Default: 300s.
     /// Upstream: Kubernetes `tolerationSeconds`.
     pub toleration: SimDuration,
     /// Automatic remediation: a node that is down is tainted out-of-service this long after it is marked unreachable.

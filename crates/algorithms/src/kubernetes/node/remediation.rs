@@ -1,7 +1,7 @@
 //! Cleans up the pods of a node that stays down. Models the out-of-service taint, deletion of the Node object, and the
 //! pod garbage collector that reacts to both.
 //!
-//! Source: `pkg/controller/podgc` of Kubernetes 1.31. The collector runs on the ticks of the node monitor.
+//! Source: `pkg/controller/podgc` of Kubernetes 1.34. The collector runs on the ticks of the node monitor.
 
 use std::collections::BTreeMap;
 

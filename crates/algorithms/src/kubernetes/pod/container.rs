@@ -1,8 +1,8 @@
 //! The containers of a pod: their kinds and templates, and the pod's effective resource request.
 //!
-//! Source: Kubernetes 1.33, "Sidecar Containers" and "Init Containers".
+//! Source: Kubernetes 1.34, "Sidecar Containers" and "Init Containers".
 //!
-//! Not modelled: ephemeral containers, pod-level resources and pod overhead.
+//! Not modelled: ephemeral containers and pod-level resources.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

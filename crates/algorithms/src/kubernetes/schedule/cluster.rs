@@ -15,7 +15,7 @@ use super::node_labels::{Columns, KeyId, NONE};
 use super::pod_class::{ClassId, ClassSpec, PodKey};
 use super::pod_class_registration::{Class, OwnedTerm};
 use super::settings::DefaultSpread;
-use super::taints::{Taint, TaintLists, Tolerance};
+use super::taints::{Effect, Taint, TaintLists, Tolerance};
 use super::topology_domain_counts::{Domains, Eligibility, Tally, TallyId};
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;
@@ -135,6 +135,7 @@ impl Cluster {
         self.cordoned -= usize::from(self.nodes.cordoned[node]);
         self.cordoned += usize::from(cordoned);
         self.nodes.cordoned[node] = cordoned;
+        self.retaint(node);
     }
 
     /// Sets whether a node is ready. An unready node has the taint `node.kubernetes.io/not-ready`.
@@ -253,6 +254,27 @@ impl Cluster {
         self.amounts(id, |amounts| &amounts.requested)
     }
 
+    /// Whether the node affinity and the tolerations of a class allow a node, whether or not it is ready or has room.
+    /// Only the taints with one of `effects` count.
+    #[doc(hidden)]
+    pub fn allows(&self, class: ClassId, id: NodeId, effects: &[Effect]) -> bool {
+        let (class, node) = (&self.classes[class.index()], id.0 as usize);
+        let mut taints = self.nodes.explicit_taints[node].iter().filter(|taint| effects.contains(&taint.effect));
+        class.allowed.as_ref().is_none_or(|allowed| allowed[node])
+            && taints.all(|taint| class.spec.tolerations.iter().any(|own| own.tolerates(taint)))
+    }
+
+    /// Whether a node has the resources and a slot for another pod of a class.
+    #[doc(hidden)]
+    pub fn has_room(&self, class: ClassId, id: NodeId) -> bool {
+        let node = id.0 as usize;
+        let fits = |&(resource, amount): &(usize, i64)| {
+            self.resources[resource].requested[node] + amount <= self.resources[resource].allocatable[node]
+        };
+        self.nodes.pods[node].len() < self.nodes.slots[node] as usize
+            && self.classes[class.index()].requests.iter().all(fits)
+    }
+
     /// Returns the specification shared by all pods of this scheduling class.
     pub fn class(&self, class: ClassId) -> &ClassSpec {
         &self.classes[class.index()].spec
@@ -315,7 +337,10 @@ impl Cluster {
     fn is_eligible(&self, eligibility: &Eligibility, node: usize) -> bool {
         let Eligibility { class, keys, by_affinity, by_taints } = eligibility;
         let resolved = &self.classes[class.index()];
-        let refused = || resolved.tolerances[self.nodes.taints[node].index()].refused_by.is_some();
+        let refused = || {
+            resolved.tolerances[self.nodes.taints[node].index()].refused_by.is_some()
+                || self.nodes.cordoned[node] && !resolved.tolerates_cordon
+        };
         keys.iter().all(|key| self.values(*key)[node] != NONE)
             && !(*by_affinity && resolved.allowed.as_ref().is_some_and(|allowed| !allowed[node]))
             && !(*by_taints && refused())

@@ -5,7 +5,7 @@
 //! node or class is registered, so placing a pod needs only integer arithmetic. Scheduling 20,000 pods on 1,000 nodes
 //! takes a fraction of a second.
 //!
-//! Follows kube-scheduler 1.31 with its default profile. Not modelled: limits on attached volumes, dynamic resources,
+//! Follows kube-scheduler 1.34 with its default profile. Not modelled: limits on attached volumes, dynamic resources,
 //! extenders, scheduling gates and multiple profiles.
 
 mod balanced_allocation;

@@ -14,8 +14,7 @@ pub enum Effect {
     NoSchedule,
     /// The scheduler avoids the node if a better one is available.
     PreferNoSchedule,
-    /// The pods are not scheduled on the node. Kubernetes also evicts running pods, but here the effect is the same as
-    /// `NoSchedule`.
+    /// The pods are not scheduled on the node. Those that already run there are evicted.
     NoExecute,
 }
 

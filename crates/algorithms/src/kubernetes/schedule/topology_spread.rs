@@ -4,8 +4,8 @@
 //! `max_skew` pods. Soft (`ScheduleAnyway`) constraints score domains by their pod counts. Each soft constraint is
 //! weighted by the logarithm of its number of domains, so that many hosts do not outweigh a few zones.
 //!
-//! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. Not modelled: `matchLabelKeys`. Put those
-//! labels in the selector instead.
+//! Source: `framework/plugins/podtopologyspread/{filtering,scoring}.go`. The caller puts the labels of
+//! `matchLabelKeys` in the selector.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

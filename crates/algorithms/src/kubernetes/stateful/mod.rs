@@ -1,6 +1,6 @@
 //! StatefulSets: pods with stable ordinals, and the persistent volumes that they claim.
 //!
-//! Follows Kubernetes 1.31: `pkg/controller/statefulset`, the attach/detach controller and the scheduler's
+//! Follows Kubernetes 1.34: `pkg/controller/statefulset`, the attach/detach controller and the scheduler's
 //! `VolumeBinding` plugin. Claims are bound when their first pod is scheduled (`WaitForFirstConsumer`), and are
 //! retained after a scale-in.
 //!
@@ -24,7 +24,7 @@ use crate::place::{Place, RegionId, ZoneId};
 use crate::schedule::defaults::{HOSTNAME_KEY, REGION_KEY, ZONE_KEY};
 use crate::support::validation::refuse;
 
-/// A Kubernetes StatefulSet (1.31). Pods have ordinals from 0, and a pod is replaced only after it is gone. A pod on
+/// A Kubernetes StatefulSet (1.34). Pods have ordinals from 0, and a pod is replaced only after it is gone. A pod on
 /// an unreachable node therefore stays Terminating until the node returns, is deleted or is tainted out-of-service, or
 /// until the pod is force-deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -79,8 +79,7 @@ pub enum PodManagement {
     /// even a rollback waits until a broken pod is deleted.
     #[default]
     OrderedReady,
-    /// Scaling creates or deletes all pods at once. Updates still proceed from the highest ordinal, but as in
-    /// Kubernetes 1.31 they do not wait for `min_ready`.
+    /// Scaling creates or deletes all pods at once. Updates still proceed from the highest ordinal.
     Parallel,
 }
 

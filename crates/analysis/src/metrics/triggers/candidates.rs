@@ -9,7 +9,7 @@ use models::gitops::Drift;
 use models::requests::attribution::{Kind, Part};
 use models::requests::workload::WorkloadId;
 use models::rollout::Phase;
-use models::self_healing::Affected;
+use models::self_healing::{Affected, Cause, Recovery};
 use models::service::ServiceId;
 use sim_core::harm::Harm;
 use sim_core::trigger::Event;
@@ -407,7 +407,10 @@ fn affected(
         (Hits::Members | Hits::Seats, _) => nothing,
         (Hits::Pods | Hits::Nodes | Hits::Zones | Hits::Regions, Some(record)) if record.victims == 0 => nothing,
         (Hits::Nodes | Hits::Zones | Hits::Regions, _) => {
-            let lost = scope.services().filter(|id| named.contains(id) || lost_replicas(scope, *id, at));
+            let drains = matches!(harm_mechanism::of_injection(layout.scenario, index)[..], [Mechanism::Drain]);
+            let is_drained = |id: &ServiceId| drains && had_evictions(scope, *id, at);
+            let lost =
+                scope.services().filter(|id| named.contains(id) || lost_replicas(scope, *id, at) || is_drained(id));
             let (place, services) = of_services(lost.collect());
             (place.max(Involvement::Near), services)
         }
@@ -428,6 +431,16 @@ fn affected(
         _ if named.len() > 1 && !named.iter().all(|id| scope.reached[usize::from(id.0)]) => nothing,
         _ => of_services(named.clone()),
     }
+}
+
+/// Whether a drain evicted a pod of a service between `at` and the incident. Its replacement can be running, but not
+/// ready, before it stops.
+fn had_evictions(scope: &Scope<'_>, id: ServiceId, at: Time) -> bool {
+    scope.replication.measure.cluster.recoveries.0.iter().any(|(_, (Recovery { incident, .. }, _))| {
+        matches!(incident.affected, Affected::Pod(set, _) if scope.layout.pods[usize::from(set.0)].service == id)
+            && incident.cause == Cause::Drained
+            && (at.as_secs_f64()..scope.onset + scope.step).contains(&incident.since.as_secs_f64())
+    })
 }
 
 /// Whether a service had fewer running replicas within [`REPLICA_LOSS_STEPS`] from `at` than before.

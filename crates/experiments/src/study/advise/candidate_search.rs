@@ -211,7 +211,7 @@ impl<'a> CandidateSearch<'a> {
     /// For each candidate in `points`, proposes a larger change to the same settings.
     fn enlarge(&self, points: &[usize]) -> Vec<Level> {
         let steps = |point: &usize| {
-            let mut steps = offered(&self.runner.configs.configurations.get(*point).scenario);
+            let mut steps = offered(&self.runner.configs.configurations.get(*point));
             steps.retain(|step| same_paths(&step.settings, &self.runner.change(*point).settings));
             // Take the last candidate change, which is the largest step.
             steps.pop()

@@ -107,7 +107,7 @@ impl Request {
         for factor in own {
             changes.extend(own_changes(factor, configs)?);
         }
-        changes.extend(offered(configs.base()));
+        changes.extend(offered(&configs.baseline));
         offers.all.extend(changes.into_iter().map(|change| Offer { change, state: State::Waiting }));
 
         let is_hours = |metric: &&Metric| **metric == ranking::replica_hours(&metric.subject);
@@ -192,8 +192,9 @@ impl Offers {
 }
 
 /// Derives all candidate changes from a scenario's settings, each with its description and overrides.
-pub(super) fn offered(scenario: &Scenario) -> Vec<Level> {
+pub(super) fn offered(Loaded { scenario, inputs, .. }: &Loaded) -> Vec<Level> {
     let changes = scenario.candidate_changes().into_iter().chain(scenario.cpu_share_changes());
+    let changes = changes.chain(scenario.pod_rule_changes(&inputs.extensions));
     let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
     let describe = |changes: Vec<CandidateChange>| {
         let about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();

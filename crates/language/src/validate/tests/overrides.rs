@@ -40,7 +40,7 @@ fn unknown_fields_are_rejected_with_suggestions() {
     1 | services.shop.pod.terminaton.grace_period=1s
       |                   ^^^^^^^^^^ at services.shop.pod.terminaton
       |
-      = help: did you mean `termination`? (known: cpu, cpu_limit, memory, priority, labels, nodes, tolerations, spread, near, apart, pull, startup, startup_busy, warm_up, needs, waits, stays_down, termination, name, containers)
+      = help: did you mean `termination`? (known: cpu, cpu_limit, memory, priority, labels, nodes, tolerations, spread, near, apart, pull, startup, startup_busy, warm_up, needs, waits, stays_down, termination, name, containers, host_ports, preempts, overhead)
 
     error[E001]: unexpected field `grace` in `Termination`
      --> --set:1:31

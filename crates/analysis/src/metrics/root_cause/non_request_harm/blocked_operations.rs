@@ -126,6 +126,9 @@ impl Analysis<'_> {
         }
         let blocking = || self.blocking_container(service).map(root);
         match why {
+            Unready::OverQuota => {
+                finding("quota", format!("a ResourceQuota has no room for more pods of {set_name}")).root()
+            }
             Unready::Unschedulable => {
                 let unfit = replication.unplaced.iter().find(|(other, ..)| *other == set);
                 let unfit = unfit.map(|(.., unfit)| Evidence::Seen(unfit.to_string().trim_end_matches('.').to_owned()));

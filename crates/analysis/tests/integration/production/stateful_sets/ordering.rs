@@ -4,7 +4,7 @@
 use models::cluster::PodState;
 
 use super::{PARALLEL, Pod, SCENARIO, Timeline, assert_at, assert_cause};
-use crate::support::incident_scenarios::{load, run};
+use crate::support::incident_scenarios::run;
 
 const RELEASE: &str = r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#;
 const BROKEN: &str = r#"releases[0].version.startup="1h""#;
@@ -84,12 +84,10 @@ fn an_update_replaces_one_pod_at_a_time_from_the_highest_ordinal() {
 }
 
 #[test]
-fn only_an_ordered_update_waits_for_min_ready() {
+fn an_update_waits_for_min_ready() {
     let min_ready = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "1min")"#;
-    for (setting, wait, warnings) in [("seed=1", 60, 0), (PARALLEL, 0, 1)] {
-        let overrides = ["duration=3min", RELEASE, min_ready, setting];
-        assert_at(Timeline::new(&overrides).first(0, 1, is_updated), 60 + 28 + wait);
-        assert_eq!(language::validate::ignored_min_ready(&load(SCENARIO, &overrides).scenario).len(), warnings);
+    for setting in ["seed=1", PARALLEL] {
+        assert_at(Timeline::new(&["duration=3min", RELEASE, min_ready, setting]).first(0, 1, is_updated), 60 + 28 + 60);
     }
 }
 

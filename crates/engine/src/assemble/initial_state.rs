@@ -1,0 +1,36 @@
+//! Tells a world which nodes are cordoned or down, and where each pod runs, when the run begins.
+
+use std::collections::BTreeMap;
+
+use language::schema::{NamedNode, RunningPod};
+use models::cluster::InitialPod;
+use models::place::NodeId;
+use models::world::World;
+
+use super::Assembly;
+
+impl Assembly<'_> {
+    /// All replica sets must have been added.
+    pub(super) fn add_initial_state(&self, world: &mut World) {
+        let extensions = &self.inputs.extensions;
+        let nodes = extensions.named_nodes(self.scenario);
+        let those = |is: fn(&&NamedNode<'_>) -> bool| nodes.iter().filter(is).map(|node| NodeId(node.number)).collect();
+        world.set_initial_nodes(those(|node| node.is_cordoned), those(|node| node.is_down));
+        let ids = BTreeMap::from_iter(nodes.iter().map(|node| (node.name, NodeId(node.number))));
+        for name in self.scenario.services.keys().filter(|name| !extensions.running(name).is_empty()) {
+            let sets = Vec::from_iter(self.layout.pods_of(self.layout.service(name)));
+            let initial = |pod: &RunningPod| {
+                let set = sets
+                    .iter()
+                    .find(|set| Some(self.layout.pods[usize::from(set.0)].version) == pod.version.as_deref());
+                InitialPod::new(
+                    *set.unwrap_or(&sets[0]),
+                    pod.node.as_ref().map(|node| ids[node]),
+                    pod.condition,
+                    pod.age,
+                )
+            };
+            world.set_initial_pods(sets[0], extensions.running(name).iter().map(initial).collect());
+        }
+    }
+}

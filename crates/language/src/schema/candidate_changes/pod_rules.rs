@@ -1,0 +1,56 @@
+//! Proposes the usual fixes for pods that a quota or a scheduling rule keeps from starting.
+
+use models::schedule::WhenUnsatisfiable;
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, Cores};
+
+use crate::extensions::Extensions;
+use crate::schema::Scenario;
+use crate::text::key;
+
+impl Scenario {
+    /// The candidate changes to the quotas and the scheduling rules in `extensions`.
+    #[doc(hidden)]
+    pub fn pod_rule_changes(&self, extensions: &Extensions) -> Vec<CandidateChange> {
+        let mut all = Vec::new();
+        for (name, quota) in extensions.quotas() {
+            let cores = |own: Cores| format!("\"{}m\"", own.as_milli().saturating_mul(2));
+            let bytes = |own: Bytes| format!("\"{}\"", Bytes::new(own.count().saturating_mul(2)));
+            let doubled = [
+                ("pods", quota.pods.map(|pods| pods.saturating_mul(2).to_string())),
+                ("cpu", quota.cpu.map(cores)),
+                ("memory", quota.memory.map(bytes)),
+                ("cpu_limit", quota.cpu_limit.map(cores)),
+                ("memory_limit", quota.memory_limit.map(bytes)),
+            ];
+            let fields = doubled.into_iter().filter_map(|(field, value)| Some(format!("{field}: {}", value?)));
+            let value = format!("(services: {:?}, {})", quota.services, Vec::from_iter(fields).join(", "));
+            all.push(CandidateChange::new(&format!("quotas.{}", key(name)), value, format!("double the quota {name}")));
+        }
+        for (name, service) in &self.services {
+            let rules = extensions.template(self, name, "").1;
+            let is_released = self.releases.iter().any(|release| release.service == *name);
+            let mut offer = |field: String, about: &str| {
+                let path = format!("services.{}.pod.{field}", key(name));
+                all.push(CandidateChange::new(&path, true, format!("{about} for {name}")));
+            };
+            for (at, spread) in service.pod.spread.iter().enumerate() {
+                if spread.otherwise == WhenUnsatisfiable::DoNotSchedule && !rules.honors_taints(at) {
+                    offer(
+                        format!("spread[{at}].honor_taints"),
+                        "leave cordoned and lost nodes out of the topology spread",
+                    );
+                }
+                if is_released && !rules.is_per_version(at) {
+                    offer(format!("spread[{at}].per_version"), "spread the pods of each version separately");
+                }
+            }
+            for (at, rule) in service.pod.apart.iter().enumerate() {
+                if is_released && rule.weight.is_none() && !rules.is_same_version("apart", at) {
+                    offer(format!("apart[{at}].same_version"), "keep only the pods of the same version apart");
+                }
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,100 @@
+//! Validates pod owners, shared disruption budgets, quotas, the pod templates of versions and the variants of a drain.
+
+use std::collections::BTreeMap;
+
+use models::schedule::Effect;
+use sim_core::{Bytes, Cores};
+
+use super::Check;
+use crate::schema::{PodOwner, PodRules, Service};
+use crate::text::{Code, key};
+
+impl Check<'_> {
+    pub(super) fn pod_rules(&mut self) {
+        let (scenario, extensions) = (self.scenario, &self.inputs.extensions);
+        let mut budgets = BTreeMap::new();
+        for (name, service) in &scenario.services {
+            let path = format!("services.{}", key(name));
+            self.owner(&format!("{path}.owner"), extensions.owner(name), service);
+            self.rules(&format!("{path}.pod"), service, &extensions.template(scenario, name, "").1);
+            if let Some(shared) = extensions.shared_budget(name)
+                && (service.budget.is_none() || *budgets.entry(shared).or_insert(service.budget) != service.budget)
+            {
+                let message = format!("all services that share {shared:?} must have the same `budget`");
+                self.invalid(&format!("{path}.shared_budget"), message);
+            }
+        }
+        for index in 0..scenario.faults.len() {
+            for (number, (field, settings)) in extensions.drain_variants(index).enumerate() {
+                let path = format!("faults[{index}].what.{field}");
+                self.model(&path, settings.validate());
+                if number > 0 {
+                    self.invalid(&path, "`replace` and `taint` cannot both be set");
+                }
+            }
+        }
+        for (name, quota) in extensions.quotas() {
+            for (index, service) in quota.services.iter().enumerate() {
+                self.named_service(&format!("quotas.{}.services[{index}]", key(name)), service);
+            }
+        }
+        for index in (0..scenario.releases.len()).filter(|index| extensions.version_pod(*index).is_some()) {
+            if self.problems.is_empty() {
+                self.version_pod(index);
+            }
+        }
+    }
+
+    fn owner(&mut self, path: &str, owner: PodOwner, service: &Service) {
+        let is_managed = service.stateful.is_some() || service.groups.len() > 1 || self.scenario.is_scaled(service);
+        if owner != PodOwner::Controller && self.scenario.nodes.is_empty() {
+            self.invalid(path, format!("`owner: {owner:?}` requires `nodes`"));
+        } else if owner != PodOwner::Controller && is_managed {
+            self.invalid(path, format!("`owner: {owner:?}` cannot have `stateful`, an autoscaler or several `groups`"));
+        }
+    }
+
+    fn rules(&mut self, path: &str, service: &Service, rules: &PodRules<'_>) {
+        let overhead = rules.overhead();
+        self.machine(&format!("{path}.overhead"), overhead.cpu, overhead.memory);
+        let has_overhead = (overhead.cpu, overhead.memory) != (Cores::default(), Bytes::default());
+        if self.scenario.nodes.is_empty() && (has_overhead || !rules.preempts() || !rules.host_ports().is_empty()) {
+            self.invalid(path, "`host_ports`, `overhead` and `preempts` require `nodes`");
+        }
+        for index in (0..service.pod.spread.len()).filter(|index| rules.min_domains(*index) == 0) {
+            self.invalid(&format!("{path}.spread[{index}].min_domains"), "`min_domains` must be at least 1");
+        }
+        for (index, own) in service.pod.tolerations.iter().enumerate() {
+            if rules.stays_for(index).is_some() && own.effect != Some(Effect::NoExecute) {
+                self.invalid(
+                    &format!("{path}.tolerations[{index}].stays_for"),
+                    "`stays_for` requires `effect: NoExecute`",
+                );
+            }
+        }
+    }
+
+    fn version_pod(&mut self, index: usize) {
+        let (scenario, extensions) = (self.scenario, &self.inputs.extensions);
+        let (release, path) = (&scenario.releases[index], format!("releases[{index}].version"));
+        let first = &scenario.services[&release.service];
+        if first.is_at(release) || scenario.releases[..index].iter().any(|other| other.is_of(release)) {
+            let message = format!("{:?} already has a version {:?}", release.service, release.version.name);
+            return self.advise(Code::InvalidValue, format!("{path}.pod"), message, "set only `name` to return to it");
+        }
+        let (Some(service), rules) = extensions.template(scenario, &release.service, &release.version.name) else {
+            return;
+        };
+        let own = extensions.version_pod(index).unwrap_or(&service.pod);
+        let times = own.containers.iter().flat_map(|container| [&container.startup, &container.work]);
+        if times.chain([&own.pull, &own.startup]).flatten().any(|time| !time.recordings().is_empty()) {
+            return self.invalid(&format!("{path}.pod"), "the `pod` of a version cannot read times from a file");
+        }
+        if (service.pod.warm_up, service.pod.stays_down) != (first.pod.warm_up, first.pod.stays_down) {
+            self.invalid(&format!("{path}.pod"), "all versions must have the same `warm_up` and `stays_down`");
+        }
+        self.pods(&path, &service);
+        self.pod_containers(&path, &release.service, &service);
+        self.rules(&format!("{path}.pod"), &service, &rules);
+    }
+}

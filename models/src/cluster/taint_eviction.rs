@@ -1,0 +1,113 @@
+//! The taints of nodes, and the eviction of pods that do not tolerate a `NoExecute` taint or no longer do.
+//!
+//! The first toleration that matches a taint decides. A pod without one for the taint of a lost node has the cluster's
+//! default, which the node lifecycle controller times. Source: Kubernetes 1.34, `pkg/controller/tainteviction`.
+
+use gameday_algorithms::ids::{InjectionId, PodId, ReplicaSetId};
+use gameday_algorithms::place::NodeId;
+use gameday_algorithms::schedule::{Effect, Taint, Toleration};
+use gameday_algorithms::self_healing::Cause;
+use sim_core::sim::Cx;
+use sim_core::{SimDuration, Time};
+
+use super::Cluster;
+use crate::world::{Subsystem, World};
+
+/// The key of the `NoExecute` taint of a lost node.
+pub const UNREACHABLE_TAINT: &str = "node.kubernetes.io/unreachable";
+
+/// A taint that a node has got during the run.
+#[derive(Clone, Debug)]
+pub(crate) struct AddedTaint {
+    taint: Taint,
+    since: Time,
+    /// The fault that added it. `None` for the kubelet.
+    by: Option<InjectionId>,
+}
+
+impl World {
+    /// Sets the tolerations that decide how long the pods of a replica set stay on a node with a `NoExecute` taint.
+    /// One without a time holds for ever. Call this after [`set_class`](World::set_class), and before the world starts.
+    #[doc(hidden)]
+    pub fn set_tolerations(&mut self, id: ReplicaSetId, tolerations: Vec<(Toleration, Option<SimDuration>)>) {
+        self.cluster.replica_sets[id].tolerations = tolerations;
+    }
+
+    /// Replaces the taint that `by` has given a node.
+    pub(crate) fn set_taint(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: NodeId,
+        by: Option<InjectionId>,
+        taint: Option<Taint>,
+    ) {
+        let node = &mut self.cluster.nodes[id];
+        if node.removed {
+            return;
+        }
+        node.taints.retain(|own| own.by != by);
+        node.taints.extend(taint.map(|taint| AddedTaint { taint, since: cx.now, by }));
+        let all = Vec::from_iter(self.cluster.taints_of(id).map(|(taint, _)| taint.clone()));
+        if let Some(scheduler) = &mut self.cluster.scheduler {
+            scheduler.set_taints(cx.now, id, all);
+        }
+        self.evict_intolerant_pods(cx, id);
+        self.count_all_daemons(cx);
+        self.schedule(cx);
+    }
+
+    /// Evicts the pods of a node whose time there is over, and sets a timer for the next.
+    pub(crate) fn evict_intolerant_pods(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let cluster = &self.cluster;
+        let pods = cluster[id].pods.iter().filter(|pod| cluster[**pod].is_active());
+        let due = Vec::from_iter(pods.filter_map(|pod| Some((*pod, cluster.eviction_time(*pod, id)?))));
+        let now = cx.now;
+        for &(pod, _) in due.iter().filter(|(_, at)| *at <= now) {
+            let cause = if self.cluster[id].alive { Cause::Drained } else { Cause::NodeLost };
+            self.mark_for_deletion(cx, pod, Some(cause));
+        }
+        let timer = &mut self.cluster.nodes[id].eviction_due;
+        if let Some(next) = due.iter().map(|(_, at)| *at).filter(|at| *at > now).min()
+            && timer.is_none_or(|set| set <= now || next < set)
+        {
+            *timer = Some(next);
+            cx.at(next, Subsystem::TaintEviction.timer(id.0.into()));
+        }
+    }
+
+    /// Evicts the pods of a lost node that have the default toleration, once that has run out.
+    pub(super) fn end_default_toleration(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let taint = Taint::new(UNREACHABLE_TAINT, Effect::NoExecute);
+        for pod in self.cluster.node(id).pods.clone() {
+            if self.cluster.toleration(pod, &taint).is_none() {
+                self.mark_for_deletion(cx, pod, Some(Cause::NodeLost));
+            }
+        }
+    }
+}
+
+impl Cluster {
+    /// The taints of a node's pool and its own, each with the time from which it has them.
+    fn taints_of(&self, id: NodeId) -> impl Iterator<Item = (&Taint, Time)> {
+        let node = &self.nodes[id];
+        let of_pool = node.pool.into_iter().flat_map(|pool| &self.pools[pool].node.taints);
+        of_pool.map(|taint| (taint, node.created)).chain(node.taints.iter().map(|own| (&own.taint, own.since)))
+    }
+
+    fn toleration(&self, pod: PodId, taint: &Taint) -> Option<&(Toleration, Option<SimDuration>)> {
+        self[self[pod].replica_set].tolerations.iter().find(|(own, _)| own.tolerates(taint))
+    }
+
+    fn eviction_time(&self, pod: PodId, id: NodeId) -> Option<Time> {
+        let from = |since: Time| since.max(self[pod].created);
+        let taints = self.taints_of(id).filter(|(taint, _)| taint.effect == Effect::NoExecute);
+        let ends = taints.filter_map(|(taint, since)| match self.toleration(pod, taint) {
+            Some((_, time)) => time.map(|time| from(since) + time),
+            None => Some(since),
+        });
+        let lost = self[id].unreachable_since.and_then(|since| {
+            Some(from(since) + self.toleration(pod, &Taint::new(UNREACHABLE_TAINT, Effect::NoExecute))?.1?)
+        });
+        ends.chain(lost).min()
+    }
+}
