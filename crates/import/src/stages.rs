@@ -48,6 +48,7 @@ pub(crate) fn read(
         let result = parse(file).map(|documents| parsed.push((file, documents)));
         reading.check(&file.name, result);
     }
+    parsed.iter_mut().flat_map(|(_, documents)| documents).for_each(kubernetes::complete_list);
     let documents = sort(&parsed);
     if documents.objects.is_empty()
         && documents.compose.is_empty()

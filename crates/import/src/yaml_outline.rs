@@ -167,9 +167,12 @@ impl Outline {
             for node in if is_list { items } else { std::slice::from_ref(document) } {
                 let text = |path| node.at(path).text_or("");
                 let containers = node.at("spec.template.spec.containers").items().unwrap_or_default();
+                // The items of a list such as `PodList` can leave their type to the list.
+                let typed = if node.key("kind").is_null() { document } else { node };
+                let kind = typed.key("kind").text_or("");
                 let object = Object {
-                    api_version: text("apiVersion"),
-                    kind: text("kind"),
+                    api_version: typed.key("apiVersion").text_or(""),
+                    kind: if is_list { kind.trim_end_matches("List").to_owned() } else { kind },
                     name: text("metadata.name"),
                     namespace: text("metadata.namespace"),
                     image: containers.first().map(|first| first.key("image").text_or("")).unwrap_or_default(),

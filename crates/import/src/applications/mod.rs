@@ -66,6 +66,9 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     let is_scaled_by_queue = workload.triggers.iter().any(is_queue);
     let (role, rule) = match role {
         _ if is_job => (Sourced::default_of("Compose", Role::Job), "a service waits for it to complete"),
+        _ if workload.kind == "Job" => (Sourced::default_of("Kubernetes", Role::Job), "its kind"),
+        _ if workload.is_static => (Sourced::default_of("Kubernetes", Role::Infrastructure), "it is a static pod"),
+        _ if workload.live.is_stopped => (Sourced::default_of("Kubernetes", Role::Infrastructure), "it has no pods"),
         // If a workload looks like a data store but has proxy routes, classify it as a proxy. A proxy in front of a
         // store can have the store's name and port.
         Some(role) if has_routes && role.value.is_store() => {
@@ -74,6 +77,9 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
         Some(role) if role.value != Role::Server => (role, "its product"),
         _ if is_scaled_by_queue && workload.exposed.is_empty() => {
             (Sourced::default_of("KEDA", Role::Worker), "it is scaled by a queue")
+        }
+        _ if workload.namespace == "kube-system" && workload.exposed.is_empty() => {
+            (Sourced::guess(Role::Infrastructure, "it runs in kube-system"), "its namespace")
         }
         Some(role) => (role, "its product"),
         None => (Sourced::guess(Role::Server, "nothing suggests another role"), "default"),

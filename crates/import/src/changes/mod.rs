@@ -3,6 +3,7 @@
 //! YAML is compared field by field, so formatting, comments and the file that holds an object do not count. Other
 //! files are compared line by line. Charts and overlays are compared as they are rendered.
 
+mod apply;
 mod helm_and_kustomize_origins;
 mod line_diff;
 mod object_diff;
@@ -95,13 +96,15 @@ pub struct Comparison<'a> {
     documents: Documents,
     changes: Vec<Change>,
     edits: Vec<Edit>,
+    harms: Vec<(usize, String)>,
 }
 
 impl<'a> Comparison<'a> {
     /// Compares the new version `head` with the old one, `base`.
     pub fn new(base: &'a Snapshot, head: &'a Snapshot) -> Comparison<'a> {
         let documents = Documents::from_files(&head.files);
-        let mut found = object_diff::changes(&Documents::from_files(&base.files), &documents);
+        let mut harms = Vec::new();
+        let mut found = object_diff::changes(&Documents::from_files(&base.files), &documents, &mut harms);
         found.extend(text_changes(base, head));
         let (mut changes, edits): (Vec<Change>, _) = found.into_iter().unzip();
         let drafts = [base, head].map(|side| side.imported.system.draft("", &[]));
@@ -113,12 +116,18 @@ impl<'a> Comparison<'a> {
             change.end_line = change.end_line.filter(|_| change.position.rendered_line.is_none());
         }
         helm_and_kustomize_origins::attribute(&mut changes, base, head);
-        Comparison { base, head, documents, changes, edits }
+        Comparison { base, head, documents, changes, edits, harms }
     }
 
     /// The differences, by object and file.
     pub fn changes(&self) -> &[Change] {
         &self.changes
+    }
+
+    /// The index of each change that does harm when it is applied to the old version, such as that of an immutable
+    /// field, and a description of the harm.
+    pub fn harms_of_applying(&self) -> &[(usize, String)] {
+        &self.harms
     }
 
     /// Imports the new version with the changes at `indices` reverted.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::revert::Edit;
 use super::yaml_field_diff::{self, Difference, Step};
-use super::{Action, Change};
+use super::{Action, Change, apply};
 use crate::yaml::{self, Node, Value};
 use crate::{File, field_accounting, kubernetes, stages};
 
@@ -37,7 +37,7 @@ impl Documents {
 /// The kind, name and namespace of a Kubernetes object. Any other YAML document is identified by the name of its file.
 type Identity<'a> = [&'a str; 3];
 
-fn identity(node: &Node) -> Identity<'_> {
+pub(super) fn identity(node: &Node) -> Identity<'_> {
     match kubernetes::is_object(node) {
         true => ["kind", "metadata.name", "metadata.namespace"].map(|path| node.at(path).peek().unwrap_or_default()),
         false => ["", crate::referenced_files::file_name(node.location.file()), ""],
@@ -104,13 +104,16 @@ fn scalars(node: &Node) -> usize {
     }
 }
 
-pub(super) fn changes(base: &Documents, head: &Documents) -> Vec<(Change, Edit)> {
+/// Lists the changes. Adds the index of each one that does harm when it is applied, and that harm, to `harms`.
+pub(super) fn changes(base: &Documents, head: &Documents, harms: &mut Vec<(usize, String)>) -> Vec<(Change, Edit)> {
     let mut found = Vec::new();
     let mut is_paired = vec![false; base.0.len()];
     for (document, ((_, new), pair)) in head.0.iter().zip(pair(base, head)).enumerate() {
         pair.iter().for_each(|index| is_paired[*index] = true);
         for difference in yaml_field_diff::differences(pair.map(|index| &base.0[index].1), Some(new)) {
             let change = describe(new, &difference);
+            let harm = pair.and_then(|index| apply::harm([base, head], [&base.0[index].1, new], &difference));
+            harms.extend(harm.map(|harm| (found.len(), harm)));
             found.push((change, Edit::Field { document, path: difference.path, old: difference.old.cloned() }));
         }
     }

@@ -17,10 +17,10 @@ impl Exposure {
         events: POD_CHANGES,
         add: "add the sidecar to the service's `pod`, or import the injected manifest",
     };
-    pub(crate) const OF_PLATFORM: Exposure = Exposure {
-        events: &["Fault", "Release"],
-        add: "route the requests through this service, or set `cluster.dns`",
-    };
+    pub(crate) const OF_PLATFORM: Exposure =
+        Exposure { events: &["Fault", "Release"], add: "route the requests through this service" };
+    pub(crate) const OF_PLACEMENT: Exposure =
+        Exposure { events: &["Fault"], add: "import a dump that has both `nodes` and `pods`" };
     pub(crate) const OF_REPLICAS: Exposure =
         Exposure { events: &["Release"], add: "remove `replicas` from the manifest, or add `gitops` to the service" };
 }

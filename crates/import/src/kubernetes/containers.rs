@@ -12,7 +12,7 @@ use crate::Reading;
 use crate::field_accounting::Omission;
 use crate::field_accounting::exposure::Exposure;
 use crate::port_protocols::is_multiplexed;
-use crate::system::{Container, ContainerRole, Member, System, Workload};
+use crate::system::{Container, ContainerRole, Member, Workload};
 use crate::value_origin::Origins;
 use crate::yaml::{Node, ParseError};
 
@@ -97,11 +97,16 @@ pub(super) fn members(
     if let Some(main) = find_main(template, &workload.name, &members[init.len()..], regular) {
         members[init.len() + main].role = ContainerRole::Main;
     }
-    report_injection(template, workload, &members, &mut reading.system);
+    report_injection(template, workload, &members, reading);
     Ok(members)
 }
 
-fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading<'_>) -> Result<Member, ParseError> {
+pub(super) fn member(
+    node: &Node,
+    is_init: bool,
+    workload: &Workload,
+    reading: &mut Reading<'_>,
+) -> Result<Member, ParseError> {
     let mut origins = Origins::default();
     let restart = choice(node.key("restartPolicy"), &["Always", "OnFailure", "Never"])?;
     let role = match restart.map(|policy| origins.keep("role", policy)) {
@@ -169,8 +174,13 @@ fn find_main(template: &Node, workload: &str, members: &[Member], nodes: &[Node]
     (0..members.len()).max_by_key(rank)
 }
 
+/// Whether a container is the sidecar of Istio or Linkerd.
+pub(super) fn is_mesh_proxy(container: &Node) -> bool {
+    matches!(container.key("name").peek(), Some("istio-proxy" | "linkerd-proxy"))
+}
+
 /// Reports each mesh sidecar that the cluster would inject but that is missing from the manifest.
-fn report_injection(template: &Node, workload: &Workload, members: &[Member], system: &mut System) {
+fn report_injection(template: &Node, workload: &Workload, members: &[Member], reading: &mut Reading<'_>) {
     let has_setting = |key: &str, value: &str| {
         ["metadata.annotations", "metadata.labels"].iter().any(|at| template.at(at).key(key).text() == Some(value))
     };
@@ -178,7 +188,9 @@ fn report_injection(template: &Node, workload: &Workload, members: &[Member], sy
         ("istio-proxy", has_setting("sidecar.istio.io/inject", "true"), "istioctl kube-inject"),
         ("linkerd-proxy", has_setting("linkerd.io/inject", "enabled"), "linkerd inject --manual"),
     ] {
-        if is_injected && !members.iter().any(|member| member.container.name == mesh) {
+        let runs = reading.kubernetes.running_containers.contains(&(workload.namespace.clone(), mesh.to_owned()));
+        let system = &mut reading.system;
+        if is_injected && !runs && !members.iter().any(|member| member.container.name == mesh) {
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
             system.note(&workload.name, text);
             let location = workload.origins.of("").find_map(|origin| origin.location()).cloned().unwrap_or_default();

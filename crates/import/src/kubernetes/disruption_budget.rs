@@ -1,6 +1,6 @@
 //! Reads PodDisruptionBudgets.
 //!
-//! Source: Kubernetes 1.33, the disruption controller and the eviction API. An empty selector selects all pods of the
+//! Source: Kubernetes 1.34, the disruption controller and the eviction API. An empty selector selects all pods of the
 //! namespace in `policy/v1`, and none in `policy/v1beta1`.
 
 use super::Object;
@@ -19,12 +19,11 @@ pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     let policy = choice(spec.key("unhealthyPodEvictionPolicy"), &["IfHealthyBudget", "AlwaysAllow"])?;
     let system = &mut reading.system;
     let mut details = BudgetDetails {
-        pods: workloads.iter().filter_map(|name| system.workload(name)).map(|workload| system.replicas(workload)).sum(),
         evicts_unready: policy.map(|policy| policy.map(|policy| policy == "AlwaysAllow")),
         ..BudgetDetails::default()
     };
     let min_available = amount(spec.key("minAvailable"), 100)?.map(|pods| details.origins.keep("amount", pods));
-    let max_unavailable = amount(spec.key("maxUnavailable"), 100)?.map(|pods| details.origins.keep("amount", pods));
+    let mut max_unavailable = amount(spec.key("maxUnavailable"), 100)?.map(|pods| details.origins.keep("amount", pods));
     if min_available.is_some() && max_unavailable.is_some() {
         spec.key("minAvailable").omit("Kubernetes rejects it beside maxUnavailable");
     }
@@ -32,8 +31,6 @@ pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
         let text = format!("the PodDisruptionBudget {name} selects nothing: no pod in these files has its labels");
         system.note(&name, text);
         spec.omit("it selects no pod in these files");
-    } else if workloads.len() > 1 {
-        spec.key("selector").omit("several workloads share the budget, but each gets all of it in the scenario");
     }
     for workload in &workloads {
         if !system.budgets_of(workload).is_empty() {
@@ -41,6 +38,21 @@ pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
         } else if min_available.is_none() && max_unavailable.is_none() {
             system.note(workload, format!("the PodDisruptionBudget {name} sets no amount, so it allows no eviction"));
         }
+    }
+    // Only a whole number in `minAvailable` works without the `scale` of each selected pod's controller.
+    let needs_scale = max_unavailable.is_some() || min_available.as_ref().is_some_and(|pods| pods.ends_with('%'));
+    let lacks_scale = |name: &String| {
+        system.workload(name).is_some_and(|own| matches!(&*own.kind, "Job" | "DaemonSet") && !own.is_static)
+    };
+    let mut conditions = object.node.at("status.conditions").items().unwrap_or_default().iter();
+    if needs_scale && workloads.iter().any(lacks_scale)
+        || conditions.any(|own| own.key("reason").peek() == Some("SyncFailed"))
+    {
+        let text = format!(
+            "the PodDisruptionBudget {name} allows no eviction, because it selects pods whose controller has no scale, such as a Job"
+        );
+        workloads.iter().for_each(|workload| system.note(workload, text.clone()));
+        max_unavailable = Some("0".to_owned());
     }
     system.add_budget(Budget { name, workloads, min_available, max_unavailable }, details);
     Ok(())

@@ -1,6 +1,6 @@
 //! Reads HorizontalPodAutoscalers.
 //!
-//! Source: Kubernetes 1.33, `autoscaling/v1`, `v2beta1` and `v2`. The meaning of a custom metric is guessed from its
+//! Source: Kubernetes 1.34, `autoscaling/v1`, `v2beta1` and `v2`. The meaning of a custom metric is guessed from its
 //! name. If none of an autoscaler's metrics can be imported, its minimum replica count still applies.
 
 use super::Object;
@@ -37,8 +37,24 @@ pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
         behavior: behavior(spec.key("behavior"), &mut details)?,
         metrics,
     };
+    details.current_cores = current_cores(object.node.key("status"), reading.system.workload(&autoscaler.target));
     add(autoscaler, details, spec, &mut reading.system);
     Ok(())
+}
+
+/// The CPU that the ready pods of `workload` use together, according to the `status` of its autoscaler.
+fn current_cores(status: &Node, workload: Option<&Workload>) -> Option<f64> {
+    let metrics = status.key("currentMetrics").items().ok()?.iter().map(|metric| metric.key("resource"));
+    let cpu = metrics.into_iter().find(|resource| resource.key("name").peek() == Some("cpu"));
+    let of_request = || {
+        let percent =
+            cpu.map_or(status.key("currentCPUUtilizationPercentage"), |cpu| cpu.at("current.averageUtilization"));
+        Some(quantity(percent.peek()?)? / 100.0 * workload?.main()?.requests.cpu_millis? / 1e3)
+    };
+    let each = cpu.and_then(|cpu| quantity(cpu.at("current.averageValue").peek()?)).or_else(of_request)?;
+    let ready = workload?.live.pods.iter().filter(|pod| pod.node.is_some() && pod.condition.is_none()).count();
+    let pods = if ready > 0 { ready as f64 } else { quantity(status.key("currentReplicas").peek()?)? };
+    Some(each * pods).filter(|cores| *cores > 0.0)
 }
 
 /// The name of an autoscaler's target workload. For a missing target, returns a name that matches no workload.

@@ -17,24 +17,28 @@ mod ingress;
 mod istio;
 mod keda;
 mod knative;
+mod live_state;
 mod mesh;
 mod mistakes;
 mod nodes;
 mod object_identification;
 mod placement;
 mod probes;
+mod quota;
 mod resources;
 mod selectors;
 mod service;
 mod service_access;
+mod standalone_pods;
 mod stateful_set;
 mod unmodelled;
 mod update_strategy;
 mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use mistakes::check_traffic;
+pub(crate) use object_identification::complete_list;
 
 use self::knative::KNATIVE_SERVICE;
 use self::object_identification::Object;
@@ -57,8 +61,13 @@ pub(crate) struct State {
     knative: knative::Defaults,
     machines: Vec<nodes::Machine>,
     blueprints: Vec<nodes::Blueprint>,
-    /// Maps (namespace, owner) to a workload index, for Pods whose controller is not in the files.
-    pod_owners: BTreeMap<(String, String), usize>,
+    runtime_classes: placement::RuntimeClasses,
+    /// The index of the workload of each [group](standalone_pods::group) of Pods whose controller is not in the files.
+    pod_groups: BTreeMap<(String, String, String), usize>,
+    /// The namespaces and the names of the containers that run in a dump.
+    running_containers: BTreeSet<(String, String)>,
+    /// The number of Pods that have finished, by namespace.
+    finished_pods: BTreeMap<String, u32>,
     pending: mistakes::Pending,
 }
 
@@ -73,6 +82,7 @@ const SETTINGS: &[Kinds] = &[
     (&["storage.k8s.io"], &["StorageClass"], stateful_set::storage_class),
     (CORE, &["PersistentVolumeClaim"], stateful_set::claim),
     (&["scheduling.k8s.io"], &["PriorityClass"], placement::priority_class),
+    (&["node.k8s.io"], &["RuntimeClass"], placement::runtime_class),
     (CORE, &["LimitRange"], resources::limit_range),
     (CORE, &["ConfigMap"], knative::defaults),
     TEMPLATES,
@@ -89,10 +99,13 @@ const WORKLOADS: &[Kinds] = &[
     (&["apps.openshift.io", ""], &["DeploymentConfig"], workload::workload),
     (&["argoproj.io"], &["Rollout"], workload::workload),
     (&["serving.knative.dev"], &["Service"], knative::service),
-    (CORE, &["Pod"], workload::pod),
     (CORE, &["Node"], nodes::node),
+    (CORE, &["Pod"], standalone_pods::pod),
     (&["karpenter.sh"], &["NodePool", "Provisioner"], nodes::node_pool),
 ];
+
+/// A Job is only partly modelled, so it is reported too.
+const JOBS: &[Kinds] = &[(&["batch"], &["Job"], standalone_pods::job)];
 
 /// The object kinds that route traffic to workloads, in dependency order.
 const ROUTING: &[Kinds] = &[(CORE, &["Service"], service::service), (&["flagger.app"], &["Canary"], flagger::canary)];
@@ -102,9 +115,10 @@ const SCALING: &[Kinds] = &[
     (&["keda.sh"], &["ScaledObject"], keda::scaled_object),
 ];
 
-/// The readers for disruption budgets, chaos experiments and Prometheus rules.
+/// The readers for disruption budgets, quotas, chaos experiments and Prometheus rules.
 const OPERATION: &[Kinds] = &[
     (&["policy"], &["PodDisruptionBudget"], disruption_budget::budget),
+    (CORE, &["ResourceQuota"], quota::quota),
     (&["chaos-mesh.org"], &["PodChaos", "NetworkChaos", "StressChaos", "Schedule", "Workflow"], chaos_mesh::experiment),
     (&["monitoring.coreos.com"], &["PrometheusRule"], |object, reading| {
         crate::prometheus_rules::groups(object.node.at("spec.groups"), &mut reading.system)
@@ -120,6 +134,9 @@ pub(crate) fn is_object(document: &Node) -> bool {
 pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
     let mut objects = object_identification::flatten(documents, reading);
     let replaced = object_identification::drop_replaced(&mut objects);
+    reading.kubernetes.finished_pods = live_state::finished_pods(&objects);
+    let dump = live_state::Dump::new(&mut objects);
+    reading.kubernetes.running_containers = dump.containers();
     object_identification::drop_generated(&mut objects);
     let nodes: Vec<&Node> = objects.iter().map(|object| object.node).collect();
     let created = crate::applications::operator_objects(&nodes);
@@ -133,11 +150,14 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
         shared.map(|(name, namespace)| (reading.qualified_name(name, namespace), name.clone())).collect();
     read_kinds(SETTINGS, &objects, reading);
     read_kinds(WORKLOADS, &objects, reading);
+    read_kinds(JOBS, &objects, reading);
+    dump.apply(&objects, reading);
     reading.system.reindex();
     reading.kubernetes.labels = LabelIndex::new(&reading.system.workloads);
     read_kinds(ROUTING, &objects, reading);
     mesh::read(&objects, reading);
     read_kinds(SCALING, &objects, reading);
+    dump.mark_stopped(&mut reading.system);
     placement::resolve(reading);
     nodes::plan(reading);
     read_kinds(OPERATION, &objects, reading);

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::live_state::is_live_pod;
 use crate::Reading;
 use crate::field_accounting::Omission;
-use crate::yaml::Node;
+use crate::yaml::{Node, Value};
 
 /// The controller kinds that generate other objects, as a Deployment generates ReplicaSets. The generated objects add
 /// nothing to the controller's own spec.
@@ -77,6 +78,26 @@ impl<'a> Object<'a> {
     }
 }
 
+/// Gives the items of a list such as `PodList` their `kind` and `apiVersion`, which the API server leaves out.
+pub(crate) fn complete_list(document: &mut Node) {
+    let kind = document.key("kind").peek().and_then(|kind| kind.strip_suffix("List")).filter(|kind| !kind.is_empty());
+    let Some((kind, version)) = kind.zip(document.key("apiVersion").peek()) else { return };
+    let fields = [("kind", kind.to_owned()), ("apiVersion", version.to_owned())];
+    let Value::Map(entries) = &mut document.value else { return };
+    let Some((_, Node { value: Value::List(items), .. })) = entries.iter_mut().find(|(key, _)| key == "items") else {
+        return;
+    };
+    for item in items.iter_mut().filter(|item| item.key("kind").is_null()) {
+        let field = |(key, text): &(&str, String)| {
+            ((*key).to_owned(), Node::new(item.location.clone(), Value::Plain(text.clone())))
+        };
+        let added = fields.each_ref().map(field);
+        if let Value::Map(entries) = &mut item.value {
+            entries.extend(added);
+        }
+    }
+}
+
 /// The objects of all documents, with lists replaced by their items.
 pub(super) fn flatten<'a>(documents: &[(&'a str, &'a Node)], reading: &mut Reading<'_>) -> Vec<Object<'a>> {
     let mut objects = Vec::new();
@@ -117,7 +138,9 @@ pub(super) fn drop_generated(objects: &mut Vec<Object<'_>>) {
         let is_retired = object.controllers().next().is_some()
             && matches!(object.kind(), "ReplicaSet" | "ReplicationController")
             && object.node.at("spec.replicas").peek() == Some("0");
-        !is_api_server && !is_retired && !object.controllers().any(is_present)
+        // The running pods of a Job stand for it.
+        let is_of_job = is_live_pod(object) && object.controllers().any(|(kind, _)| kind == "Job");
+        !is_api_server && !is_retired && (is_of_job || !object.controllers().any(is_present))
     });
 }
 

@@ -1,8 +1,7 @@
 //! Reads where pods may run: node selectors, affinity, tolerations, topology spread and priority.
 //!
-//! Source: Kubernetes 1.33. A scenario has no general label selectors. Its spread constraints count the pods of their
-//! own service, and its affinity rules match labels only by equality. Selectors are therefore resolved here, against
-//! the workloads in the files.
+//! Source: Kubernetes 1.34. A scenario has no general label selectors. Its spread constraints and affinity rules match
+//! labels only by equality. Selectors are therefore resolved here, against the workloads in the files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,25 +10,33 @@ use super::field_values::{choice, count, from, only, unmodelled};
 use super::selectors::{expressions, selector};
 use super::{Object, labels};
 use crate::Reading;
-use crate::system::{Neighbours, Placement, Requirement, Scope, Spread, Toleration};
-use crate::value_origin::Sourced;
+use crate::system::{Neighbours, Placement, Requirement, Resources, Scope, Spread, Toleration};
+use crate::units::quantity;
+use crate::value_origin::{Origin, Sourced};
 use crate::yaml::{Node, ParseError};
 
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 pub(super) const REGION: &str = "topology.kubernetes.io/region";
-/// The node label that scenarios use instead of `kubernetes.io/hostname`, whose values the simulator assigns itself.
+/// The label with the name of a node that the files describe.
+pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";
+/// The label that stands for it on guessed nodes, whose names the simulator assigns itself.
 pub(super) const HOST: &str = "node-name";
 pub(super) const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
-const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
+pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 /// The default `tolerationSeconds` that the API server gives each pod for the `unreachable` and `not-ready` taints.
-pub(super) const EVICTION_SECONDS: f64 = 300.0;
+const EVICTION_SECONDS: f64 = 300.0;
 
 /// The priority value of each PriorityClass, keyed by name. The global default is also stored under the key "".
-pub(super) type PriorityClasses = BTreeMap<String, Sourced<i32>>;
+/// Each has the origin of its `preemptionPolicy` if that is `Never`.
+pub(super) type PriorityClasses = BTreeMap<String, (Sourced<i32>, Option<Origin>)>;
+/// The overhead of each RuntimeClass that has one.
+pub(super) type RuntimeClasses = BTreeMap<String, Sourced<Resources>>;
+/// The labels that tell the revisions of a workload apart.
+const REVISION_LABELS: [&str; 3] = ["pod-template-hash", "controller-revision-hash", "rollouts-pod-template-hash"];
 
 /// Translates the key of a Kubernetes node label to the key used in the scenario.
 pub(super) fn label_key(key: &str) -> &str {
@@ -46,13 +53,56 @@ pub(super) fn label_key(key: &str) -> &str {
 pub(super) fn priority_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node.key("value");
     let value = Sourced::new(node.read("a whole number", priority)?.unwrap_or(0), node.place());
-    only(object.node.key("preemptionPolicy"), "PreemptLowerPriority", "pods always preempt those of lower priority");
+    let value = (value, never_preempts(object.node)?);
     let classes = &mut reading.kubernetes.priority_classes;
     if object.node.key("globalDefault").is_true() {
         classes.insert(String::new(), value.clone());
     }
     classes.insert(object.own_name().to_owned(), value);
     Ok(())
+}
+
+fn never_preempts(spec: &Node) -> Result<Option<Origin>, ParseError> {
+    let node = spec.key("preemptionPolicy");
+    let policy = choice(node, &["PreemptLowerPriority", "Never"])?.inspect(|_| node.accept());
+    Ok(policy.filter(|policy| policy.value == "Never").map(|policy| policy.origin))
+}
+
+pub(super) fn runtime_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
+    object.node.key("handler").accept();
+    let overhead = overhead(object.node.at("overhead.podFixed"))?;
+    reading.kubernetes.runtime_classes.extend(overhead.map(|own| (object.own_name().to_owned(), own)));
+    Ok(())
+}
+
+fn overhead(node: &Node) -> Result<Option<Sourced<Resources>>, ParseError> {
+    let cpu_millis = node.key("cpu").read("a CPU quantity", quantity)?.map(|cores| (cores * 1e3).round());
+    let memory_bytes = node.key("memory").read("a memory quantity", quantity)?;
+    Ok((!node.is_null()).then(|| Sourced::new(Resources { cpu_millis, memory_bytes }, node.place())))
+}
+
+/// The ports that a pod takes on its node. With `hostNetwork`, those are all its ports.
+fn host_ports(pod: &Node) -> Result<Vec<Sourced<u16>>, ParseError> {
+    let network = pod.key("hostNetwork");
+    let is_on_host = network.peek() == Some("true");
+    let mut all: Vec<Sourced<u16>> = Vec::new();
+    for container in pod.key("containers").items()? {
+        for port in container.key("ports").items()? {
+            let is_implied = is_on_host && port.key("hostPort").is_null();
+            let node = port.key(if is_implied { "containerPort" } else { "hostPort" });
+            match node.peek().and_then(|text| text.parse::<u16>().ok()) {
+                Some(number) if number > 0 && all.iter().all(|own| own.value != number) => {
+                    all.push(if is_implied { network } else { node }.sourced(number));
+                }
+                Some(_) => node.accept(),
+                None => {}
+            }
+        }
+    }
+    if network.used() != crate::yaml::Use::Setting {
+        network.accept();
+    }
+    Ok(all)
 }
 
 fn priority(text: &str) -> Option<i32> {
@@ -63,7 +113,13 @@ fn priority(text: &str) -> Option<i32> {
 pub(super) fn read(pod: &Node, reading: &Reading<'_>) -> Result<Placement, ParseError> {
     let mut placement = Placement { priority: pod_priority(pod, reading)?, ..Placement::default() };
     only(pod.key("schedulerName"), "default-scheduler", "pods are placed as kube-scheduler places them");
-    only(pod.key("preemptionPolicy"), "PreemptLowerPriority", "pods always preempt those of lower priority");
+    let state = &reading.kubernetes;
+    let class = state.priority_classes.get(pod.key("priorityClassName").peek().unwrap_or_default());
+    placement.never_preempts = never_preempts(pod)?.or_else(|| class?.1.clone());
+    placement.host_ports = host_ports(pod)?;
+    let runtime = pod.key("runtimeClassName");
+    let of_runtime = runtime.peek().and_then(|name| state.runtime_classes.get(name)).inspect(|_| runtime.accept());
+    placement.overhead = overhead(pod.key("overhead"))?.or(of_runtime.cloned());
     for (key, value) in pod.key("nodeSelector").entries()? {
         placement.selector.push(value.sourced(Requirement::equal(label_key(key), &value.text_or(""))));
     }
@@ -107,7 +163,11 @@ fn pod_priority(pod: &Node, reading: &Reading<'_>) -> Result<Option<Sourced<i32>
         _ => None,
     };
     let given = pod.key("priority").setting("a whole number", priority)?;
-    let found = built_in.or(given).or_else(|| reading.kubernetes.priority_classes.get(name).cloned());
+    if built_in.is_some() {
+        pod.key("priority").accept();
+    }
+    let found =
+        built_in.or(given).or_else(|| reading.kubernetes.priority_classes.get(name).map(|(value, _)| value.clone()));
     if found.is_none() {
         unmodelled(class, "the PriorityClass is not in the files; set `pod.priority`");
     }
@@ -147,12 +207,24 @@ fn scope(rule: &Node) -> Option<Scope> {
 
 /// Reads a placement rule's `labelSelector`. If it has none, reports the rule as not imported.
 fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, ParseError> {
-    unmodelled(rule.key("matchLabelKeys"), "the pods of all versions are counted together");
     let selector = selector(rule.key("labelSelector"))?;
     if selector.is_none() {
         rule.omit("it has no labelSelector, so it selects no pods");
     }
     Ok(selector)
+}
+
+/// Whether the `matchLabelKeys` of a rule restrict it to the pods of one revision.
+fn is_per_version(rule: &Node) -> Result<bool, ParseError> {
+    let mut is_found = false;
+    for key in rule.key("matchLabelKeys").items()? {
+        if key.text().is_some_and(|key| REVISION_LABELS.contains(&key)) {
+            is_found = true;
+        } else {
+            key.omit("pods are counted together whatever this label says");
+        }
+    }
+    Ok(is_found)
 }
 
 fn neighbours(node: &Node, is_apart: bool, weight: Option<u32>) -> Result<Option<Neighbours>, ParseError> {
@@ -167,20 +239,45 @@ fn neighbours(node: &Node, is_apart: bool, weight: Option<u32>) -> Result<Option
         namespaces.push(name.unwrap_or_default());
     }
     let (label, workloads) = Default::default();
-    Ok(Some(Neighbours { is_apart, on, weight, namespaces, selector, label, workloads }))
+    Ok(Some(Neighbours {
+        is_apart,
+        on,
+        is_same_version: is_per_version(node)?,
+        weight,
+        namespaces,
+        selector,
+        label,
+        workloads,
+    }))
 }
 
 fn spread(node: &Node) -> Result<Option<Spread>, ParseError> {
     let (Some(over), Some(selector)) = (scope(node), pods(node)?) else { return Ok(None) };
-    only(node.key("minDomains"), "1", "only the domains that have nodes count");
-    only(node.key("nodeAffinityPolicy"), "Honor", "only the nodes that the pod selects count");
-    only(node.key("nodeTaintsPolicy"), "Ignore", "tainted nodes, such as lost ones, count too");
+    let domains = node.key("minDomains");
+    let min_domains = count(domains, from(1.0))?.inspect(|_| domains.accept()).map_or(1, |own| own.value);
+    let is_honored = |key: &str, default: bool| {
+        let policy = choice(node.key(key), &["Honor", "Ignore"])?.inspect(|_| node.key(key).accept());
+        Ok::<_, ParseError>(policy.map_or(default, |policy| policy.value == "Honor"))
+    };
+    let (honors_affinity, honors_taints) =
+        (is_honored("nodeAffinityPolicy", true)?, is_honored("nodeTaintsPolicy", false)?);
     let skew = node.key("maxSkew");
     let otherwise = node.key("whenUnsatisfiable");
     let max_skew = count(skew, from(1.0))?.inspect(|_| skew.accept()).map_or(1, |skew| skew.value);
     let policy = choice(otherwise, &["DoNotSchedule", "ScheduleAnyway"])?.inspect(|_| otherwise.accept());
     let is_required = policy.is_none_or(|policy| policy.value == "DoNotSchedule");
-    Ok(Some(Spread { over, max_skew, is_required, selector }))
+    let is_per_version = is_per_version(node)?;
+    Ok(Some(Spread {
+        over,
+        max_skew,
+        is_required,
+        min_domains,
+        honors_taints,
+        honors_affinity,
+        is_per_version,
+        counted: None,
+        selector,
+    }))
 }
 
 fn toleration(node: &Node, placement: &mut Placement) -> Result<(), ParseError> {
@@ -188,23 +285,17 @@ fn toleration(node: &Node, placement: &mut Placement) -> Result<(), ParseError> 
     let effect = choice(node.key("effect"), EFFECTS)?.map(|effect| effect.value);
     let is_any = choice(node.key("operator"), &["Equal", "Exists"])?.is_some_and(|operator| operator.value == "Exists");
     let value = node.key("value").text_or("");
-    let operator = node.key("operator");
-    let seconds = node.key("tolerationSeconds").seconds_setting()?;
-    let is_for_lost_nodes = effect.is_none_or(|effect| effect == "NoExecute")
-        && key.is_none_or(|key| matches!(key, UNREACHABLE | NOT_READY));
-    node.key("effect").accept();
-    if !is_for_lost_nodes || seconds.is_some() {
-        operator.accept();
+    let seconds =
+        node.key("tolerationSeconds").seconds_setting()?.filter(|_| effect.is_none_or(|own| own == "NoExecute"));
+    ["effect", "operator"].into_iter().for_each(|key| node.key(key).accept());
+    // A lost node is unreachable, and never reports that it is not ready.
+    let is_default = key == Some(UNREACHABLE) && seconds.as_ref().is_some_and(|own| own.value == EVICTION_SECONDS);
+    if is_default || key == Some(NOT_READY) && effect == Some("NoExecute") {
+        node.accept();
+        return Ok(());
     }
-    if is_for_lost_nodes {
-        // Without `tolerationSeconds`, the pods stay on a lost node for ever.
-        let unlimited = if operator.is_null() { node } else { operator };
-        placement.eviction_seconds.push(seconds.unwrap_or_else(|| unlimited.sourced(f64::INFINITY)));
-        if key.is_some() {
-            return Ok(());
-        }
-    }
-    let toleration = Toleration { key: key.map(str::to_owned), value: (!is_any).then_some(value), effect };
+    let effect = effect.or(seconds.as_ref().map(|_| "NoExecute"));
+    let toleration = Toleration { key: key.map(str::to_owned), value: (!is_any).then_some(value), effect, seconds };
     placement.tolerations.push(node.sourced(toleration));
     Ok(())
 }
@@ -218,21 +309,14 @@ pub(super) fn resolve(reading: &mut Reading<'_>) {
         let mut spread = std::mem::take(&mut placement.spread);
         let mut rules = std::mem::take(&mut placement.neighbours);
         let namespace = [reading.system.workloads[position].namespace.clone()];
-        spread.retain(|constraint| {
-            let selected = sets.find(&namespace, &constraint.value.selector, reading);
-            let is_own = selected.binary_search(&position).is_ok();
-            if !is_own {
-                reading
-                    .system
-                    .ledger
-                    .omit(&constraint.origin, "its labelSelector does not select the workload's own pods");
-            } else if selected.len() > 1 {
-                reading
-                    .system
-                    .ledger
-                    .omit(&constraint.origin, "it selects several workloads, and each is spread by itself");
+        spread.retain_mut(|Sourced { value: constraint, origin }| {
+            let selected = sets.find(&namespace, &constraint.selector, reading);
+            match &selected[..] {
+                [] => reading.system.ledger.omit(origin, "it selects no pod in these files"),
+                [only] if *only == position => {}
+                _ => constraint.counted = Some(sets.label(&selected, reading)),
             }
-            is_own
+            !selected.is_empty()
         });
         rules.retain_mut(|Sourced { value: rule, origin }| {
             let namespaces = if rule.namespaces.is_empty() { &namespace[..] } else { &rule.namespaces };

@@ -1,6 +1,6 @@
 //! Reads the probes and the lifecycle hooks of a container.
 //!
-//! Source: Kubernetes 1.33. An HTTP or gRPC probe of the serving port queues with ordinary requests, so an overloaded
+//! Source: Kubernetes 1.34. An HTTP or gRPC probe of the serving port queues with ordinary requests, so an overloaded
 //! or hung process fails it. Other probes only check that the process listens. Only the `sleep` commands of a hook
 //! count towards its duration.
 

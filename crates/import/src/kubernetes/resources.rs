@@ -1,6 +1,6 @@
 //! Reads the requests and limits of a container, with the defaults of its namespace's LimitRange.
 //!
-//! Source: Kubernetes 1.33. The API server first sets a missing request to the limit, and the LimitRanger admission
+//! Source: Kubernetes 1.34. The API server first sets a missing request to the limit, and the LimitRanger admission
 //! plug-in then fills in what is still missing.
 
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Label selectors, and an index that finds the workloads which they select.
 //!
-//! Source: Kubernetes 1.33, `metav1.LabelSelector`. An object without a namespace could be deployed to any namespace,
+//! Source: Kubernetes 1.34, `metav1.LabelSelector`. An object without a namespace could be deployed to any namespace,
 //! so it is treated as being in all of them.
 
 use std::collections::BTreeMap;

@@ -25,6 +25,13 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
         workloads = reading.select_by_ordinal(&namespace, &selector);
     }
     let system = &mut reading.system;
+    // A pod is no endpoint for a named target port that it lacks. If all pods lack it, that is reported as a mistake.
+    let serves = |name: &String| {
+        system.workload(name).is_none_or(|own| ports.iter().any(|port| own.ports.resolve(&port.target_port).is_some()))
+    };
+    if workloads.iter().any(serves) {
+        workloads.retain(serves);
+    }
     match (selector.is_empty(), &workloads[..]) {
         (true, _) if kind == "ExternalName" => {
             let outside = spec.key("externalName").text_or("an unspecified host");

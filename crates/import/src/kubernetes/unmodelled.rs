@@ -10,7 +10,6 @@ const KINDS: &[(&str, &[&str], &str)] = &[
     ("batch", &["Job", "CronJob"], ONE_SHOT),
     ("chaos-mesh.org", &[], "only the pod, network and stress experiments of Chaos Mesh are imported"),
     ("litmuschaos.io", &[], "Litmus experiments are not imported; write them as `faults`"),
-    ("", &["ResourceQuota"], "pods are created beyond the quota; lower the autoscalers' `max` to what it allows"),
     ("autoscaling.k8s.io", &[], "requests stay as they are in the files, and no pod is evicted to change them"),
     ("keda.sh", &["ScaledJob"], "jobs that are started for messages are not modelled"),
     ("serving.knative.dev", &["Configuration", "Revision", "Route"], "only a Knative Service is imported"),

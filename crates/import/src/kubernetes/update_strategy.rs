@@ -1,6 +1,6 @@
 //! Reads how the built-in controllers replace their pods.
 //!
-//! Sources: Kubernetes 1.33 (`apps/v1`) and OpenShift's `DeploymentConfig`.
+//! Sources: Kubernetes 1.34 (`apps/v1`) and OpenShift's `DeploymentConfig`.
 
 use super::field_values::{KUBERNETES, OrDefault, amount, choice, from, seconds};
 use crate::Reading;

@@ -1,14 +1,12 @@
 //! Reads the objects that run pods, and their pod templates.
 //!
-//! Sources: Kubernetes 1.33 (`apps/v1`, `core/v1`) and OpenShift's `DeploymentConfig`. Jobs, and pods that run to
-//! completion, are one-shot work. They get no traffic, and are listed in the import report.
+//! Sources: Kubernetes 1.34 (`apps/v1`, `core/v1`) and OpenShift's `DeploymentConfig`.
 
 use super::containers::members;
 use super::field_values::{KUBERNETES, OrDefault, count, only, unmodelled};
 use super::{Object, labels, placement, update_strategy};
 use crate::Reading;
-use crate::field_accounting::Omission;
-use crate::system::{ContainerRole, PodPorts, Workload, namespaces_match};
+use crate::system::{ContainerRole, PodPorts, Strategy, Workload, namespaces_match};
 use crate::value_origin::Sourced;
 use crate::yaml::{Node, ParseError};
 
@@ -39,45 +37,20 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     workload.replicas = workload.origins.keep("replicas", replicas);
     only(spec.key("paused"), "false", "a release is not paused");
     update_strategy::read(spec, &mut workload, reading)?;
-    workload.stateful = super::stateful_set::read(&workload, spec, reading)?;
-    if workload.kind == "DaemonSet" {
-        object.node.key("kind").omit("unlike in Kubernetes, a drain evicts its pods, and a new node gets none");
+    if let (Some(Strategy::RollingUpdate { max_unavailable, .. }), "StatefulSet") =
+        (&mut workload.strategy, object.kind())
+        && max_unavailable != "1"
+    {
+        "1".clone_into(max_unavailable);
+        let text =
+            "maxUnavailable needs the feature gate MaxUnavailableStatefulSet, so pods are replaced one at a time";
+        reading.system.note(&workload.name, text);
     }
+    workload.stateful = super::stateful_set::read(&workload, spec, reading)?;
     match adopted {
         Some(position) => reading.system.workloads[position] = workload,
         None => reading.system.add_workload(workload),
     }
-    Ok(())
-}
-
-/// Reads a Pod whose controller, if it has one, is not in the files. The pods of one controller become one workload.
-pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let is_hook = !object.node.at("metadata.annotations").key("helm.sh/hook").is_null();
-    if is_hook || matches!(object.node.at("spec.restartPolicy").peek(), Some("Never" | "OnFailure")) {
-        let omission = Omission::new(object.node.location.clone(), "Pod", &object.name(reading), "spec.restartPolicy");
-        reading.system.ledger.report(omission.reason(ONE_SHOT));
-        object.node.accept();
-        return Ok(());
-    }
-    let owner = object.controllers().next().map(|(kind, name)| (object.namespace(), format!("{kind}/{name}")));
-    if let Some(&position) = owner.as_ref().and_then(|owner| reading.kubernetes.pod_owners.get(owner)) {
-        reading.system.workloads[position].replicas += 1;
-        object.node.accept();
-        return Ok(());
-    }
-    if !object.node.at("metadata.uid").is_null() || !object.node.at("status.phase").is_null() {
-        // Ignore `nodeName`: in a Pod exported from a cluster, it records the scheduler's choice rather than a
-        // constraint.
-        object.node.at("spec.nodeName").accept();
-    }
-    let mut workload = with_pods(object, "Pod", object.node, reading)?;
-    workload.replicas = workload.origins.keep("replicas", Sourced::new(1, object.node.place()));
-    object.node.key("kind").omit(match owner {
-        Some(_) => "its controller is not in the files, so it is imported as a Deployment",
-        None => "the scenario replaces the pod if it is evicted or lost, which Kubernetes does not",
-    });
-    reading.kubernetes.pod_owners.extend(owner.map(|owner| (owner, reading.system.workloads.len())));
-    reading.system.add_workload(workload);
     Ok(())
 }
 
@@ -90,7 +63,7 @@ pub(super) fn with_pods(
 ) -> Result<Workload, ParseError> {
     let pod = template.key("spec");
     let mut workload = Workload {
-        name: free_name(object, kind, reading),
+        name: free_name(object.own_name(), &object.namespace(), kind, reading),
         own_name: object.own_name().to_owned(),
         kind: kind.to_owned(),
         namespace: object.namespace(),
@@ -126,9 +99,7 @@ pub(super) fn with_pods(
 /// Reports the settings of a pod that are known not to be modelled.
 fn report(pod: &Node) -> Result<(), ParseError> {
     only(pod.key("restartPolicy"), "Always", "containers are always restarted");
-    only(pod.key("hostNetwork"), "false", "pods that share the ports of their node are not kept apart");
     unmodelled(pod.key("resources"), "only the requests and limits of containers are modelled");
-    unmodelled(pod.key("overhead"), "only the requests of containers count for scheduling");
     for volume in pod.key("volumes").items()? {
         volume.at("emptyDir.sizeLimit").omit("a pod is not evicted for its use of disk space");
     }
@@ -136,8 +107,8 @@ fn report(pod: &Node) -> Result<(), ParseError> {
 }
 
 /// A unique workload name for an object. Appends the kind, and then a number, if the name is taken.
-fn free_name(object: &Object<'_>, kind: &str, reading: &Reading<'_>) -> String {
-    let name = object.name(reading);
+pub(super) fn free_name(name: &str, namespace: &str, kind: &str, reading: &Reading<'_>) -> String {
+    let name = reading.qualified_name(name, namespace);
     let with_kind = format!("{name}-{}", kind.to_lowercase());
     let numbered = (2..).map(|number| format!("{with_kind}-{number}"));
     let mut names = [name, with_kind.clone()].into_iter().chain(numbered);
@@ -159,7 +130,7 @@ fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Wor
     workload.origins.keep("", Sourced::new((), object.node.place()));
     workload.release = Default::default();
     if object.name(reading) != deployment.name {
-        workload.name = free_name(object, object.kind(), reading);
+        workload.name = free_name(object.own_name(), &object.namespace(), object.kind(), reading);
         object.own_name().clone_into(&mut workload.own_name);
     }
     workload

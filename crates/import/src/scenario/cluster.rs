@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 use super::quantities::{bytes, cores, given};
 use super::span;
 use crate::ron_output::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
-use crate::system::{
-    Neighbours, Pool, REGION, Requirement, Spread, Strategy, System, Taint, Toleration, Workload, is_zero,
-};
-use crate::value_origin::Sourced;
+use crate::system::{NamedNode, Neighbours, Pool, Quota, Requirement, Spread, System, Taint, Toleration, Workload};
+use crate::value_origin::{Origin, Sourced};
+
+/// The time after which Kubernetes 1.34 takes a silent node to be unreachable.
+const GRACE_SECONDS: f64 = 50.0;
 
 impl System {
-    /// The fields `regions`, `nodes` and `cluster`, where needed. `needs_zones` is true if any routing is zone-aware.
+    /// The fields `regions`, `nodes`, `cluster` and `quotas`, where needed. `needs_zones` is true if any routing is zone-aware.
     pub(super) fn cluster_entries(&self, needs_zones: bool) -> Vec<Entry> {
-        let zones = &self.cluster.zones;
+        let Sourced { value: places, origin } = &self.cluster.places;
         let pools = &self.cluster.pools;
         let mut all = Vec::new();
         if !pools.is_empty() {
-            let named = zones.value.iter().enumerate().filter(|(_, name)| !name.is_empty());
-            let names: Vec<String> = named.map(|(zone, name)| format!("{zone} is {name}")).collect();
-            let comment = (!names.is_empty()).then(|| format!("Zone {}.", names.join(", zone ")));
-            let region = entry(REGION, fields("", vec![field("zones", plain(zones.value.len()))]));
-            all.push(field("regions", map(vec![region])).origin(&zones.origin).comments(comment));
+            let is_named = places.zones.iter().enumerate().any(|(zone, name)| *name != places.default_name(zone));
+            let names = field("zone_names", texts(places.zones.iter())).implied(!is_named);
+            let region = entry(&places.region, fields("", vec![field("zones", plain(places.zones.len())), names]));
+            all.push(field("regions", map(vec![region])).origin(origin));
             let comment = "The guessed nodes have room for twice the pods at their autoscalers' maxima. Enter the real \
                            ones to test whether the cluster is large enough.";
             let comment = pools.iter().any(|pool| pool.count.origin.is_guess()).then(|| comment.to_owned());
@@ -31,13 +31,38 @@ impl System {
                            the services that have fewer pods than there are zones.";
             all.push(super::balancing::regions().comments([comment.to_owned()]));
         }
-        if let Some(seconds) = self.cluster.eviction_seconds {
-            let origin = self.workloads.iter().find_map(|workload| workload.placement.eviction_seconds.first());
-            let toleration = field("toleration", span(seconds)).origins(origin.map(|time| &time.origin));
-            all.push(field("cluster", fields("", vec![field("node_lifecycle", fields("", vec![toleration]))])));
+        if pools.iter().any(|pool| !pool.nodes.is_empty()) {
+            let grace = field("monitor_grace_period", span(GRACE_SECONDS)).origin(&Origin::Default("Kubernetes"));
+            all.push(field("cluster", fields("", vec![field("node_lifecycle", fields("", vec![grace]))])));
         }
+        all.push(field("quotas", map(self.cluster.quotas.iter().map(quota).collect())).optional());
         all
     }
+}
+
+fn texts<'a>(all: impl Iterator<Item = &'a String>) -> Ron {
+    list(all.map(|own| element(text(own))).collect())
+}
+
+fn quota(Quota { name, workloads, limits }: &Quota) -> Entry {
+    let mut lowest: BTreeMap<&str, Vec<&Sourced<f64>>> = BTreeMap::new();
+    limits.iter().for_each(|(name, hard)| lowest.entry(name).or_default().push(hard));
+    let limit = |(name, all): (&str, Vec<&Sourced<f64>>)| {
+        let hard = all.iter().map(|own| own.value).fold(f64::MAX, f64::min);
+        let value = match name {
+            "pods" => plain(hard as u32),
+            "cpu" | "cpu_limit" => cores((hard * 1e3).round()),
+            _ => bytes(hard),
+        };
+        field(name, value).origins(all.iter().map(|own| &own.origin))
+    };
+    entry(
+        name,
+        fields(
+            "",
+            [field("services", texts(workloads.iter()))].into_iter().chain(lowest.into_iter().map(limit)).collect(),
+        ),
+    )
 }
 
 fn pool(pool: &Pool) -> Entry {
@@ -48,6 +73,10 @@ fn pool(pool: &Pool) -> Entry {
     ];
     all.extend(given("pods", &pool.pods, 110, plain));
     all.push(field("zones", list(pool.zones.iter().map(|zone| element(plain(zone))).collect())).optional());
+    let names = |is: fn(&&NamedNode) -> bool| texts(pool.nodes.iter().filter(is).map(|node| &node.name));
+    all.push(field("names", names(|_| true)).optional());
+    all.push(field("cordoned", names(|node| node.is_cordoned)).optional());
+    all.push(field("down", names(|node| node.is_down)).optional());
     all.push(field("labels", labels(&pool.labels)).optional());
     all.push(field("taints", list(pool.taints.iter().map(taint).collect())).optional());
     if let Some(max_count) = &pool.count_max {
@@ -86,16 +115,18 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
         field("required", list(required.collect())).optional(),
         field("preferred", list(preferred.collect())).optional(),
     ];
-    let mut spread: Vec<Entry> =
+    let spread: Vec<Entry> =
         placement.spread.iter().map(|constraint| self::spread(&constraint.value).origin(&constraint.origin)).collect();
     let rules = |is_apart: bool| -> Vec<Entry> {
         let rules = placement.neighbours.iter().filter(|rule| rule.value.is_apart == is_apart);
         rules.map(|rule| neighbours(&rule.value).origin(&rule.origin)).collect()
     };
-    let mut apart = rules(true);
-    if workload.kind == "DaemonSet" {
-        one_per_node(workload, &mut spread, &mut apart);
-    }
+    let ports = placement.host_ports.iter().map(|port| element(plain(port.value)).origin(&port.origin));
+    let overhead = placement.overhead.iter().flat_map(|Sourced { value, origin }| {
+        let cpu = value.cpu_millis.map(|millis| field("cpu", cores(millis)));
+        cpu.into_iter().chain(value.memory_bytes.map(|size| field("memory", bytes(size)))).map(|own| own.origin(origin))
+    });
+    let preempts = placement.never_preempts.as_ref().map(|origin| field("preempts", plain(false)).origin(origin));
     let tolerations =
         placement.tolerations.iter().map(|constraint| toleration(&constraint.value).origin(&constraint.origin));
     let all = [
@@ -104,25 +135,15 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
         field("tolerations", list(tolerations.collect())),
         field("spread", list(spread)),
         field("near", list(rules(false))),
-        field("apart", list(apart)),
+        field("apart", list(rules(true))),
+        field("host_ports", list(ports.collect())),
+        field("overhead", fields("", overhead.collect())),
     ];
-    given("priority", &placement.priority, 0, plain).into_iter().chain(all.map(Entry::optional)).collect()
-}
-
-/// Adds a constraint that keeps a DaemonSet's pods on separate nodes. If rollouts surge, uses topology spread instead
-/// of anti-affinity, so that a node can briefly have two pods.
-fn one_per_node(workload: &Workload, spread: &mut Vec<Entry>, apart: &mut Vec<Entry>) {
-    let surges = match &workload.strategy {
-        Some(Strategy::RollingUpdate { max_surge, .. }) => !is_zero(max_surge),
-        Some(Strategy::Progressive { .. }) => true,
-        _ => false,
-    };
-    if surges {
-        spread.push(element(fields("", vec![field("over", plain("Node"))])));
-    } else {
-        let own = map(vec![entry("app", text(&workload.name))]);
-        apart.push(element(fields("", vec![field("labels", own), field("on", plain("Node"))])));
-    }
+    given("priority", &placement.priority, 0, plain)
+        .into_iter()
+        .chain(preempts)
+        .chain(all.map(Entry::optional))
+        .collect()
 }
 
 fn requirement(Requirement { key, operator, values }: &Requirement) -> Entry {
@@ -130,10 +151,11 @@ fn requirement(Requirement { key, operator, values }: &Requirement) -> Entry {
     element(fields("", vec![field("key", text(key)), field("operator", plain(format!("{operator:?}"))), values]))
 }
 
-fn toleration(Toleration { key, value, effect }: &Toleration) -> Entry {
+fn toleration(Toleration { key, value, effect, seconds }: &Toleration) -> Entry {
     let texts = [("key", key), ("value", value)].into_iter();
     let texts = texts.filter_map(|(name, value)| Some(field(name, text(value.as_ref()?))));
-    element(fields("", texts.chain(effect.map(|effect| field("effect", plain(effect)))).collect()))
+    let time = seconds.as_ref().map(|seconds| setting("stays_for", seconds, span));
+    element(fields("", texts.chain(effect.map(|effect| field("effect", plain(effect)))).chain(time).collect()))
 }
 
 fn spread(spread: &Spread) -> Entry {
@@ -144,12 +166,18 @@ fn spread(spread: &Spread) -> Entry {
             field("max_skew", plain(spread.max_skew)).implied(spread.max_skew == 1),
             field("otherwise", plain(if spread.is_required { "DoNotSchedule" } else { "ScheduleAnyway" }))
                 .implied(spread.is_required),
+            field("min_domains", plain(spread.min_domains)).implied(spread.min_domains == 1),
+            field("honor_taints", plain(true)).implied(!spread.honors_taints),
+            field("honor_affinity", plain(false)).implied(spread.honors_affinity),
+            field("per_version", plain(true)).implied(!spread.is_per_version),
+            field("counted", labels(&spread.counted.iter().cloned().collect())).optional(),
         ],
     ))
 }
 
-fn neighbours(Neighbours { label: (key, value), on, weight, .. }: &Neighbours) -> Entry {
+fn neighbours(Neighbours { label: (key, value), on, weight, is_same_version, .. }: &Neighbours) -> Entry {
     let mut all = vec![field("labels", map(vec![entry(key, text(value))])), field("on", plain(format!("{on:?}")))];
     all.extend(weight.map(|weight| field("weight", plain(weight))));
+    all.push(field("same_version", plain(true)).implied(!is_same_version));
     element(fields("", all))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::data_stores::Stores;
 use super::healthy_load_guesses::{Baseline, WORK_SECONDS};
+use super::platform::Platform;
 use super::span;
 use super::traffic::Stream;
 use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
@@ -12,6 +13,7 @@ use crate::system::{Edge, Outgoing, System, Workload};
 /// System-wide decisions made before any service is written: the data stores, the traffic streams and the guessed load.
 pub(super) struct Plan<'a> {
     pub(super) stores: Stores<'a>,
+    pub(super) platform: Platform,
     pub(super) streams: Vec<Stream>,
     pub(super) baseline: Baseline,
 }
@@ -19,13 +21,14 @@ pub(super) struct Plan<'a> {
 impl<'a> Plan<'a> {
     pub(super) fn new(system: &'a System) -> Plan<'a> {
         let mut stores = Stores::new(system);
-        let streams = system.streams(&stores);
+        let platform = Platform::new(system);
+        let streams = system.streams(&stores, &platform);
         let paths: Vec<_> = streams.iter().map(|stream| stream.path(system)).collect();
         let baseline = Baseline::new(system, &stores, &paths);
         for (workload, seconds) in system.workloads.iter().zip(&baseline.work_seconds) {
             stores.set_cpu_seconds(&workload.name, *seconds);
         }
-        Plan { stores, streams, baseline }
+        Plan { stores, platform, streams, baseline }
     }
 }
 
@@ -43,6 +46,9 @@ impl System {
     /// Builds a service's `endpoints` field, and also its `upstreams` field if any of its calls has connection
     /// settings.
     pub(super) fn endpoints(&self, workload: &Workload, plan: &Plan<'_>, comments: &mut Vec<String>) -> Vec<Entry> {
+        if plan.is_platform(workload) {
+            return plan.platform_endpoints(workload);
+        }
         let outgoing = self.graph.outgoing.get(&workload.name);
         comments.extend(outgoing.into_iter().flat_map(|outgoing| &outgoing.remarks).cloned());
         if let Some(fields) = self.proxy_endpoints(workload, &plan.stores) {
@@ -56,6 +62,9 @@ impl System {
         let mut upstreams = BTreeMap::new();
         steps.extend(plan.stores.steps(workload));
         steps.extend(outgoing.into_iter().flat_map(|outgoing| self.call_steps(workload, outgoing, &mut upstreams)));
+        if steps.len() > 1 && !workload.members.is_empty() {
+            steps.splice(1..1, plan.platform.lookup());
+        }
         vec![
             field("upstreams", map(upstreams.into_values().collect())).optional(),
             field(

@@ -3,6 +3,7 @@
 //! For example, an unmodelled `postStart` hook matters only when pods start, so a run at steady load still passes. A
 //! setting whose effect is not known to be limited in that way is exposed by every run.
 
+use super::endpoints::Plan;
 use super::import_notes::ITEMS_MAX;
 use crate::field_accounting::Omission;
 use crate::field_accounting::exposure::{ANY_EVENT, Exposure, POD_CHANGES};
@@ -21,15 +22,18 @@ const ON_REQUEST_PATH: [&str; 7] = ["ingress", "coredns", "kube-dns", "k8s-dns",
 
 impl System {
     /// The omissions that come from how a workload as a whole is imported, rather than from one unread field.
-    pub(super) fn omitted_behaviour(&self) -> impl Iterator<Item = Omission> {
+    pub(super) fn omitted_behaviour(&self, plan: &Plan<'_>) -> impl Iterator<Item = Omission> {
         self.workloads
             .iter()
-            .flat_map(|workload| [self.off_request_path(workload), self.reset_replicas(workload)])
+            .flat_map(|workload| {
+                [self.off_request_path(workload).filter(|_| !plan.is_platform(workload)), self.reset_replicas(workload)]
+            })
             .flatten()
     }
 
     fn off_request_path(&self, workload: &Workload) -> Option<Omission> {
         let is_platform = workload.role() == Role::Infrastructure
+            && !workload.live.is_stopped
             && ON_REQUEST_PATH.iter().any(|word| workload.image.contains(word))
             && self.workloads.iter().any(|other| other.role() != Role::Infrastructure);
         let location = workload.origins.of("").find_map(|origin| origin.location()).filter(|_| is_platform)?;

@@ -16,7 +16,9 @@ mod faults;
 mod gaps;
 mod healthy_load_guesses;
 mod import_notes;
+mod live_state;
 mod monitoring;
+mod platform;
 mod pod;
 mod probes;
 mod prometheus_rules;
@@ -51,38 +53,39 @@ impl System {
 
     /// Writes a scenario called `name`, with the origins of its values and the fields that it leaves out.
     pub fn draft(&self, name: &str, files: &[&str]) -> Draft {
-        let mut entries = self.entries(name);
+        let plan = Plan::new(self);
+        let mut entries = self.entries(name, &plan);
         if tracing::enabled!(target: "import::ron", tracing::Level::DEBUG) {
             entries.iter().for_each(|entry| entry.log_guesses("", &|name| self.workload(name).is_some()));
         }
         let mut citations = Citations::default();
         entries.iter().for_each(|entry| entry.citations(&mut citations));
         let mut omissions = self.ledger.close(&citations);
-        omissions.extend(self.omitted_behaviour());
+        omissions.extend(self.omitted_behaviour(&plan));
         entries.push(self.not_modelled(&omissions));
         Draft { header: self.header(files, &omissions), root: element(fields("Scenario", entries)), omissions }
     }
 
-    fn entries(&self, name: &str) -> Vec<Entry> {
-        let plan = Plan::new(self);
+    fn entries(&self, name: &str, plan: &Plan<'_>) -> Vec<Entry> {
         let mut services = Vec::new();
         let zonal = self.zonal();
         let mut comments = self.comments();
         let metadata = monitoring::Metadata::new(self);
         for workload in &self.workloads {
             let notes = comments.remove(workload.name.as_str()).unwrap_or_default();
-            let service = self.service_entry(workload, zonal.contains(&workload.name), &plan, notes);
+            let service = self.service_entry(workload, zonal.contains(&workload.name), plan, notes);
             services.push(service.with_first(metadata.entry(workload)));
         }
-        services.extend(self.other_services(&plan));
+        services.extend(self.other_services(plan));
         services.extend(self.external_services());
-        let (streams, objectives) = self.traffic_entries(&plan);
+        let (streams, objectives) = self.traffic_entries(plan);
         let (duration, faults) = self.timeline();
         let mut entries = vec![field("name", text(name)), duration];
         entries.extend(self.cluster_entries(!zonal.is_empty()));
         let components = [plan.stores.component_entries(), self.proxy_components()].concat();
         entries.push(field("components", map(components)).optional());
         entries.extend([field("services", map(services)), field("workloads", map(streams)), faults]);
+        entries.push(self.releases_under_way(plan));
         entries.extend(self.monitoring());
         entries.push(field("expect", list(objectives)));
         entries

@@ -1,5 +1,7 @@
 //! Writes the pod template of a service: its resources, start-up, termination and placement.
 
+use super::endpoints::Plan;
+use super::platform::LAME_DUCK_SECONDS;
 use super::quantities::{bytes, cores};
 use super::{cluster, containers, span, startup_time_guess};
 use crate::ron_output::{Entry, cite, element, field, fields, list, plain, text};
@@ -8,7 +10,7 @@ use crate::value_origin::Origin;
 
 impl System {
     /// Builds the `pod` field of a workload's service, and appends any explanatory notes to `comments`.
-    pub(super) fn pod(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
+    pub(super) fn pod(&self, workload: &Workload, plan: &Plan<'_>, comments: &mut Vec<String>) -> Entry {
         let mut all = self.resources(workload);
         all.push(startup_time_guess::startup(workload));
         all.extend(self.dependencies(workload, comments));
@@ -18,7 +20,7 @@ impl System {
             let restart = field("stays_down", plain(stays_down)).origins(workload.origins.of("restart"));
             all.push(restart.comments(stays_down.then(|| comment.to_owned())).implied(!stays_down));
         }
-        all.push(termination(workload));
+        all.push(termination(workload, plan.platform.is_dns(workload)));
         all.extend(cluster::placement(workload));
         let is_called = |name: &String| self.called_by(&workload.name).any(|called| called == name);
         let callees = |host: &str| -> Vec<String> {
@@ -37,7 +39,9 @@ impl System {
         match cpu_millis {
             Some(millis) => all.push(field("cpu", cores(millis)).origins(origins.of("requests.cpu"))),
             // Write an explicit CPU request of zero. By default, a scenario would reserve one core per worker.
-            None if !self.cluster.pools.is_empty() && limits.cpu_millis.is_none() => {
+            None if !(self.cluster.pools.is_empty() && self.cluster.quotas.is_empty())
+                && limits.cpu_millis.is_none() =>
+            {
                 all.push(field("cpu", cores(0.0)).origin(&Origin::Default("Kubernetes")));
             }
             None => {}
@@ -73,7 +77,7 @@ impl System {
     }
 }
 
-fn termination(workload: &Workload) -> Entry {
+fn termination(workload: &Workload, is_dns: bool) -> Entry {
     let grace = workload.termination_grace_period_seconds;
     // Write no grace period for workloads inferred from a proxy configuration, which has no such setting.
     let grace = (!matches!(workload.kind.as_str(), "Proxy" | "Server")).then(|| {
@@ -81,6 +85,10 @@ fn termination(workload: &Workload) -> Entry {
         field("grace_period", span(grace)).origins(origins).implied(grace == 30.0)
     });
     let hook = workload.main_member().map_or(workload.pre_stop_seconds, |main| main.pre_stop_seconds);
-    let hook = field("pre_stop", span(hook)).origins(workload.main_origins().of("pre_stop")).implied(hook == 0.0);
+    let hook = match is_dns && hook == 0.0 {
+        true => field("pre_stop", span(LAME_DUCK_SECONDS)).guessed("it stands for `lameduck` in the usual Corefile"),
+        false => field("pre_stop", span(hook)).implied(hook == 0.0),
+    };
+    let hook = hook.origins(workload.main_origins().of("pre_stop"));
     field("termination", fields("", grace.into_iter().chain([hook]).collect())).optional()
 }

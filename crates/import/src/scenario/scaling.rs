@@ -69,22 +69,19 @@ impl System {
     /// The fields `budget` and `evict_unready` of a workload.
     pub(super) fn budget(&self, workload: &Workload) -> Vec<Entry> {
         let budgets = self.budgets_of(&workload.name);
-        let Some((budget, details)) = budgets.first() else { return Vec::new() };
-        let pods = details.map(|details| details.pods).filter(|_| budget.workloads.len() > 1);
+        let Some((budget, _)) = budgets.first() else { return Vec::new() };
         let (name, pods) = match (&budget.max_unavailable, &budget.min_available) {
             _ if budgets.len() > 1 => ("MaxUnavailable", "0".to_owned()),
             (Some(max_unavailable), _) => ("MaxUnavailable", max_unavailable.clone()),
-            // If several workloads share a `minAvailable` count, convert it to `MaxUnavailable`: their total number of
-            // pods minus that count.
-            (None, Some(min_available)) => match pods.zip(min_available.parse::<u32>().ok()) {
-                Some((pods, min_available)) => ("MaxUnavailable", pods.saturating_sub(min_available).to_string()),
-                None => ("MinAvailable", min_available.clone()),
-            },
+            (None, Some(min_available)) => ("MinAvailable", min_available.clone()),
             (None, None) => ("MaxUnavailable", "0".to_owned()),
         };
         let details = || budgets.iter().filter_map(|(_, details)| *details);
         let origins = details().flat_map(|details| details.origins.of("amount"));
         let mut all = vec![field("budget", fields(name, vec![element(amount(&pods))])).origins(origins)];
+        // A pod that has several budgets cannot be evicted at all, so its workload shares none.
+        let is_shared = budget.workloads.len() > 1 && budgets.len() == 1;
+        all.push(field("shared_budget", text(&budget.name)).implied(!is_shared));
         let policies = details().filter_map(|details| given("evict_unready", &details.evicts_unready, false, plain));
         all.extend(policies.map(|policy| policy.implied(budgets.len() > 1)));
         all

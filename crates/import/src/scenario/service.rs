@@ -1,7 +1,7 @@
 //! Writes a workload as a service.
 
 use super::quantities::bytes;
-use super::{Plan, concurrency_settings, probes, release, span, stateful_set};
+use super::{Plan, concurrency_settings, live_state, probes, release, span, stateful_set};
 use crate::ron_output::{Entry, entry, field, fields, plain, setting, text};
 use crate::system::{Controller, Knative, System, Workload};
 
@@ -15,10 +15,13 @@ impl System {
     ) -> Entry {
         let name = &workload.name;
         let mut all = self.proxy_replicas(name).unwrap_or_else(|| vec![self.replicas_entry(workload, &mut comments)]);
-        all.extend(self.proxy_capacity(name).unwrap_or_else(|| concurrency_settings::capacity(workload)));
+        let unlimited = plan.is_platform(workload).then(|| vec![field("workers", plain("None"))]);
+        all.extend(
+            unlimited.or_else(|| self.proxy_capacity(name)).unwrap_or_else(|| concurrency_settings::capacity(workload)),
+        );
         all.extend(self.idle_timeout(workload));
         all.extend(memory(workload));
-        all.push(self.pod(workload, &mut comments));
+        all.push(self.pod(&live_state::first_version(workload), plan, &mut comments));
         all.extend(probes::for_service(workload, self.has_health_endpoint(workload)));
         all.extend(stateful_set::stateful(workload));
         all.extend(self.scaling(workload, &plan.stores));
@@ -27,19 +30,20 @@ impl System {
         all.extend(workload.knative.as_ref().map(activator).or_else(|| self.proxy_front(name)));
         all.push(release::rollout(workload));
         all.extend(self.endpoints(workload, plan, &mut comments));
+        all.extend(live_state::entries(workload));
         entry(name, fields("", all)).origins(workload.origins.of("")).comments(comments)
     }
 
     fn replicas_entry(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
         let given = workload.replicas;
-        let replicas = self.replicas(workload);
+        let replicas = if workload.live.is_stopped { 0 } else { self.replicas(workload) };
         let mut entry = field("replicas", plain(replicas)).origins(workload.origins.of("replicas"));
         if given != replicas {
             let details = self.first_autoscaler(&workload.name).and_then(|(_, details)| details);
             let bound = if given < replicas { "min_replicas" } else { "max_replicas" };
             entry = entry.origins(details.into_iter().flat_map(|details| details.origins.of(bound)));
             if given == 0 && workload.kind == "DaemonSet" {
-                comments.push("No node can run its pods; imported with 1, which stays Pending.".to_owned());
+                comments.push("No node can run its pods.".to_owned());
             } else if given == 0 && details.is_none() {
                 comments.push("The files specify 0 replicas; imported with 1.".to_owned());
             } else if given == 0 && details.is_some_and(|details| matches!(details.controller, Controller::Hpa)) {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::data_stores::{Stores, UnusedStore};
 use super::endpoints::Plan;
 use super::healthy_load_guesses::{CLIENTS, LoadLimits, Path, RATE_PER_SECOND, StreamGuess};
+use super::platform::{Forwarded, Platform};
 use super::routing::Inbound;
 use super::span;
 use crate::ron_output::{Entry, cite, element, entry, field, fields, map, plain, text};
@@ -40,7 +41,8 @@ impl Stream {
     fn direct(front: &str, comment: &str, targets: Entry, reached: Vec<(f64, String)>) -> Stream {
         let front = front.to_owned();
         let fields = vec![targets];
-        let inbound = Inbound { front, reached, covered: Vec::new(), fields, needs_keys: false, proxy: None };
+        let inbound =
+            Inbound { front, reached, covered: Vec::new(), fields, needs_keys: false, proxy: None, forwarded: None };
         Stream::new("callers", comment.to_owned(), inbound)
     }
 
@@ -61,13 +63,17 @@ impl Stream {
         self.inbound.proxy.clone()
     }
 
+    pub(super) fn forwarded(&self) -> Option<&Forwarded> {
+        self.inbound.forwarded.as_ref()
+    }
+
     pub(super) fn is_placeholder(&self) -> bool {
         self.is_placeholder
     }
 }
 
 impl System {
-    pub(super) fn streams(&self, stores: &Stores<'_>) -> Vec<Stream> {
+    pub(super) fn streams(&self, stores: &Stores<'_>, platform: &Platform) -> Vec<Stream> {
         let mut covered = BTreeSet::new();
         let mut streams = Vec::new();
         // Handle exposed entry points first, because their routes can reach services that would otherwise get traffic
@@ -80,7 +86,7 @@ impl System {
             if is_fed || !covered.insert(workload.name.clone()) {
                 continue;
             }
-            let inbound = self.inbound(workload, &traffic.front);
+            let inbound = self.inbound(workload, &traffic.front, platform);
             covered.extend(inbound.covered.iter().cloned());
             let (kind, comment) = describe(traffic, workload);
             let ports = workload.process.published.iter().map(|port| cite(&port.origin)).collect();

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::system::Volume;
+use crate::system::{Resources, Volume};
 use crate::value_origin::{Origin, Sourced};
 
-/// The name of the only region.
+/// The name of the only region, unless the files name it.
 pub(crate) const REGION: &str = "main";
 
 /// A condition on one label.
@@ -70,11 +70,59 @@ impl Requirement {
 /// them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Infrastructure {
-    /// The name of each zone; empty for a zone that the imported files do not name.
-    pub(crate) zones: Sourced<Vec<String>>,
+    pub(crate) places: Sourced<Places>,
     pub(crate) pools: Vec<Pool>,
-    /// How long pods stay on an unreachable node, if all workloads set the same time.
-    pub(crate) eviction_seconds: Option<f64>,
+    pub(crate) quotas: Vec<Quota>,
+}
+
+/// The one region, and the names of its zones.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Places {
+    pub(crate) region: String,
+    pub(crate) zones: Vec<String>,
+}
+
+impl Places {
+    /// The name of a zone that the files do not name. A scenario gives it the same.
+    pub(crate) fn default_name(&self, zone: usize) -> String {
+        format!("{}-{zone}", self.region)
+    }
+}
+
+/// A ResourceQuota, with the scenario's name for each of its limits.
+#[derive(Clone, Debug)]
+pub(crate) struct Quota {
+    pub(crate) name: String,
+    pub(crate) workloads: Vec<String>,
+    pub(crate) limits: Vec<(&'static str, Sourced<f64>)>,
+}
+
+/// A node that the files describe.
+#[derive(Clone, Debug)]
+pub(crate) struct NamedNode {
+    pub(crate) name: String,
+    pub(crate) zone: usize,
+    pub(crate) is_cordoned: bool,
+    pub(crate) is_down: bool,
+}
+
+/// What a dump of a cluster shows of a workload.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LiveState {
+    pub(crate) pods: Vec<LivePod>,
+    /// Whether the workload has been scaled to zero, and nothing scales it up.
+    pub(crate) is_stopped: bool,
+    /// The requests and the limits of the main container in the previous revision, if a rollout is under way.
+    pub(crate) previous: Option<[Resources; 2]>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LivePod {
+    pub(crate) node: Option<String>,
+    pub(crate) is_previous: bool,
+    /// The scenario's word for a pod that is not ready.
+    pub(crate) condition: Option<&'static str>,
+    pub(crate) age_seconds: f64,
 }
 
 /// A group of identical nodes.
@@ -92,6 +140,8 @@ pub(crate) struct Pool {
     /// The node labels. Only labels that some pod's scheduling constraints refer to are kept.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) taints: Vec<Taint>,
+    /// The nodes that the files describe, in the order in which they take the `zones`.
+    pub(crate) nodes: Vec<NamedNode>,
     /// The origins of the objects that define the pool.
     pub(crate) origins: Vec<Origin>,
 }
@@ -109,6 +159,7 @@ pub(crate) struct Toleration {
     pub(crate) key: Option<String>,
     pub(crate) value: Option<String>,
     pub(crate) effect: Option<&'static str>,
+    pub(crate) seconds: Option<Sourced<f64>>,
 }
 
 /// Where the pods of a workload may run. Label keys and zone names are those of the scenario.
@@ -121,8 +172,12 @@ pub(crate) struct Placement {
     /// Preferred node affinity terms, with their weights.
     pub(crate) preferred: Vec<Sourced<(u32, Vec<Requirement>)>>,
     pub(crate) tolerations: Vec<Sourced<Toleration>>,
-    /// How long the workload's pods stay on a node that is unreachable or not ready.
-    pub(crate) eviction_seconds: Vec<Sourced<f64>>,
+    pub(crate) host_ports: Vec<Sourced<u16>>,
+    /// The origin of `preemptionPolicy: Never`.
+    pub(crate) never_preempts: Option<Origin>,
+    pub(crate) overhead: Option<Sourced<Resources>>,
+    /// Whether nothing replaces the pod.
+    pub(crate) is_bare: bool,
     pub(crate) spread: Vec<Sourced<Spread>>,
     pub(crate) neighbours: Vec<Sourced<Neighbours>>,
     /// Generated labels by which affinity rules select this workload's pods.
@@ -146,6 +201,12 @@ pub(crate) struct Spread {
     pub(crate) over: Scope,
     pub(crate) max_skew: u32,
     pub(crate) is_required: bool,
+    pub(crate) min_domains: u32,
+    pub(crate) honors_taints: bool,
+    pub(crate) honors_affinity: bool,
+    pub(crate) is_per_version: bool,
+    /// The (key, value) label of the pods that are counted, unless they are just the workload's own.
+    pub(crate) counted: Option<(String, String)>,
     pub(crate) selector: Vec<Requirement>,
 }
 
@@ -154,6 +215,7 @@ pub(crate) struct Spread {
 pub(crate) struct Neighbours {
     pub(crate) is_apart: bool,
     pub(crate) on: Scope,
+    pub(crate) is_same_version: bool,
     /// The weight of a preferred rule; `None` for a required rule.
     pub(crate) weight: Option<u32>,
     /// The namespaces in which the rule selects pods. An empty name matches all namespaces.
@@ -184,7 +246,7 @@ impl Placement {
 
     /// Whether the workload's pods can be scheduled on a node with these taints.
     pub(crate) fn tolerates(&self, taints: &[Taint]) -> bool {
-        let matches = |Toleration { key, value, effect }: &Toleration, taint: &Taint| {
+        let matches = |Toleration { key, value, effect, .. }: &Toleration, taint: &Taint| {
             key.as_ref().is_none_or(|key| *key == taint.key)
                 && value.as_ref().is_none_or(|value| *value == taint.value)
                 && effect.is_none_or(|effect| effect == taint.effect)

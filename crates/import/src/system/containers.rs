@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Container, Workload};
+use super::{Container, Resources, Workload};
 use crate::value_origin::{Origins, Sourced};
 
 /// Proxies that receive the pod's requests, by the name of their container or image.
@@ -97,6 +97,14 @@ impl Workload {
     /// The container that runs the application.
     pub(crate) fn main(&self) -> Option<&Container> {
         self.main_member().map(|member| &member.container).or(self.containers.first())
+    }
+
+    /// Sets the requests and the limits of the main container.
+    pub(crate) fn set_resources(&mut self, [requests, limits]: [Resources; 2]) {
+        let Some(main) = self.members.iter_mut().find(|own| own.role == ContainerRole::Main) else { return };
+        (main.container.requests, main.container.limits) = (requests, limits);
+        let copies = self.containers.iter_mut().filter(|own| own.name == main.container.name);
+        copies.for_each(|own| own.clone_from(&main.container));
     }
 
     pub(crate) fn main_member(&self) -> Option<&Member> {

@@ -122,6 +122,8 @@ pub(crate) struct ScalerDetails {
     pub(crate) has_behavior: bool,
     /// The tolerances for scaling up and down, as fractions.
     pub(crate) tolerances: [Option<Sourced<f64>>; 2],
+    /// The CPU that the target's pods used together when the cluster was dumped, in cores.
+    pub(crate) current_cores: Option<f64>,
     pub(crate) origins: Origins,
 }
 
@@ -169,8 +171,6 @@ pub(crate) struct Knative {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BudgetDetails {
-    /// The total number of replicas of the workloads that the budget selects.
-    pub(crate) pods: u32,
     /// Whether unready pods can always be evicted.
     pub(crate) evicts_unready: Option<Sourced<bool>>,
     pub(crate) origins: Origins,

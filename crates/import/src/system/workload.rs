@@ -26,6 +26,11 @@ pub struct Workload {
     #[serde(skip)]
     pub(crate) release: super::Release,
     #[serde(skip)]
+    pub(crate) live: super::LiveState,
+    /// Whether the kubelet runs the pods from a file. They are imported as a DaemonSet.
+    #[serde(skip)]
+    pub(crate) is_static: bool,
+    #[serde(skip)]
     pub(crate) knative: Option<super::Knative>,
     /// The types of the workload's KEDA triggers, such as `kafka`.
     #[serde(skip)]

@@ -1,7 +1,6 @@
 //! Reads an Ingress with the annotations of its controller, and the route objects of other controllers.
 //!
-//! In the scenario, requests do not pass through the controller's own pods. No defaults are assumed for an unknown
-//! controller.
+//! No defaults are assumed for an unknown controller.
 
 mod alb;
 mod nginx;
@@ -164,6 +163,11 @@ pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     }
     let class = class_name(object);
     let timeout = default_timeout(state.controllers.get(class).map_or(class, String::as_str));
+    for node in nginx::rejected(annotations).filter(|_| router == Router::IngressNginx) {
+        let reason = format!("ingress-nginx rejects the whole Ingress, {}", nginx::NO_NUMBER);
+        object.report_as_is(&node.location, reason, reading);
+        node.accept();
+    }
     let paths = paths(object)?;
     let mut rules = Vec::new();
     for path in &paths {
@@ -203,6 +207,15 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
         record(&rule, &path, object, Router::IngressNginx, reading);
         let workloads =
             reading.system.service(&backend.host).map(|service| service.workloads.clone()).unwrap_or_default();
+        // The controller sends a canary's requests to the main backend while it has no endpoints (`balancer.lua`).
+        let is_stopped = |name: &String| reading.system.workload(name).is_some_and(|own| own.replicas == 0);
+        if !workloads.is_empty() && workloads.iter().all(is_stopped) {
+            annotations.accept();
+            let stopped = reading.system.workloads.iter_mut().filter(|own| workloads.contains(&own.name));
+            stopped.for_each(|own| own.live.is_stopped = true);
+            reading.system.note(&name, format!("the canary Ingress {name} has no pods, so it gets no traffic"));
+            continue;
+        }
         let table = reading.kubernetes.routing.ingress.tables.get(&(object.namespace(), path.host, path.path));
         let rules = table.map(|at| &mut reading.system.network.gateways[*at].rules);
         let is_same = |request_match: &RequestMatch| {

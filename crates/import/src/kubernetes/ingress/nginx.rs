@@ -13,6 +13,7 @@ const PRODUCT: &str = "ingress-nginx";
 const TRIES_MAX: u32 = 10;
 /// The annotations for which an invalid value makes the controller reject the Ingress (`ratelimit/main.go`).
 const VALIDATED: [&str; 3] = ["limit-rps", "limit-rpm", "limit-connections"];
+pub(super) const NO_NUMBER: &str = "because it is not a whole number without a unit";
 
 /// The annotations of an Ingress, with the controller's ConfigMap as a fallback.
 pub(super) struct Settings<'a> {
@@ -24,6 +25,12 @@ pub(super) fn is_canary(annotations: &Node) -> bool {
     annotations.key(&format!("{PREFIX}canary")).is_true()
 }
 
+/// The annotations for which the controller rejects the whole Ingress.
+pub(super) fn rejected(annotations: &Node) -> impl Iterator<Item = &Node> {
+    let all = VALIDATED.iter().map(move |name| annotations.key(&format!("{PREFIX}{name}")));
+    all.filter(|node| node.peek().is_some_and(|text| text.parse::<u32>().is_err()))
+}
+
 impl Settings<'_> {
     fn get(&self, name: &str) -> &Node {
         let own = self.annotations.key(&format!("{PREFIX}{name}"));
@@ -33,10 +40,8 @@ impl Settings<'_> {
     fn number(&self, name: &str) -> Option<Sourced<u32>> {
         let node = self.get(name);
         let number = node.peek()?.parse().ok();
-        if number.is_none() {
-            let is_rejected = VALIDATED.contains(&name) && !self.annotations.key(&format!("{PREFIX}{name}")).is_null();
-            let effect = if is_rejected { "rejects the whole Ingress" } else { "ignores it" };
-            node.omit(format!("ingress-nginx {effect}, because it is not a whole number without a unit"));
+        if number.is_none() && !rejected(self.annotations).any(|own| std::ptr::eq(own, node)) {
+            node.omit(format!("ingress-nginx ignores it, {NO_NUMBER}"));
         }
         number.map(|number| node.sourced(number))
     }

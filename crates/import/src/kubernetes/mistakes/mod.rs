@@ -8,6 +8,7 @@ mod authorization;
 mod missing_references;
 mod mutual_tls;
 mod network_policy;
+mod pod_security;
 mod pod_selector_index;
 mod policies;
 mod ports;
@@ -23,7 +24,7 @@ mod volume_claims;
 use std::collections::BTreeMap;
 
 pub(super) use self::routes::check_backends;
-use super::{Object, State, WORKLOADS, is_among};
+use super::{Object, State, WORKLOADS, is_among, live_state};
 use crate::Reading;
 use crate::field_accounting::Omission;
 use crate::system::System;
@@ -62,6 +63,7 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
     let mut pending = Pending::default();
     let references = missing_references::Index::new(objects, &all[objects.len()..]);
     let claims = volume_claims::Claims::new(objects);
+    let levels = pod_security::Levels::new(objects);
     let selected = services::Selection::new(objects, &reading.system);
     let workloads = reading.system.workloads.iter().enumerate();
     let positions: BTreeMap<Location, usize> = workloads
@@ -72,13 +74,18 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
         let mut found = Findings::default();
         if let Some(template) = object.template().filter(|_| WORKLOADS.iter().any(|kinds| is_among(object, kinds))) {
             validation::workload(object, template, &mut found);
-            references.check(object, template.key("spec"), &mut found);
-            claims.check(object, template.key("spec"), &mut found);
+            levels.check(object, template.key("spec"), &mut found);
+            // A ready pod proves that what it refers to exists, and that its probes succeed.
+            let is_proven = live_state::has_ready_pods(object);
+            if !is_proven {
+                references.check(object, template.key("spec"), &mut found);
+                claims.check(object, template.key("spec"), &mut found);
+            }
             if let Some(workload) = positions.get(&object.node.location).map(|at| &reading.system.workloads[*at]) {
                 let targets = selected.target_ports(workload);
                 let probes =
                     ports::check_probes(template.key("spec"), workload, targets, &mut pending.evidence, &mut found);
-                for (port, node, reason) in probes {
+                for (port, node, reason) in probes.into_iter().filter(|_| !is_proven) {
                     let report = object.field(&node.location, reading).reason(reason);
                     pending.probes.push((workload.name.clone(), port, report));
                 }

@@ -1,6 +1,6 @@
 //! Finds the NetworkPolicies that block a call, an entry point or DNS.
 //!
-//! Source: Kubernetes 1.33, `networking.k8s.io/v1`. Once a policy selects a pod for ingress or egress, a connection in
+//! Source: Kubernetes 1.34, `networking.k8s.io/v1`. Once a policy selects a pod for ingress or egress, a connection in
 //! that direction needs at least one policy that allows it. Rules refer to the pod's ports, not to its Service's. The
 //! files rarely contain pod IP addresses, or the labels of DNS servers and ingress controllers, so a rule that could
 //! match them is assumed to match.

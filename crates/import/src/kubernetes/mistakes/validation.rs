@@ -1,6 +1,6 @@
 //! Checks for the common mistakes that make the API server reject a workload or a Service.
 //!
-//! Source: Kubernetes 1.33, `pkg/apis/core/validation` and `pkg/apis/apps/validation`. A value that is out of range is
+//! Source: Kubernetes 1.34, `pkg/apis/core/validation` and `pkg/apis/apps/validation`. A value that is out of range is
 //! not checked here, but by the code that reads its field.
 
 use std::collections::BTreeSet;

@@ -13,9 +13,10 @@ mod volume_constraints;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::objects::{Blueprint, Machine, node, node_pool};
-use super::placement::{EVICTION_SECONDS, REGION, ZONE};
+use super::placement::{HOST, HOSTNAME, REGION, UNREACHABLE, ZONE};
 use crate::Reading;
-use crate::system::{self, Operator, Pool, Reach, Requirement, Scope, System, Workload};
+use crate::field_accounting::{Ledger, Omission};
+use crate::system::{self, Operator, Places, Pool, Reach, Requirement, Scope, System, Workload};
 use crate::value_origin::{Origin, Sourced};
 
 /// The number of zones to assume if the files do not list them.
@@ -37,18 +38,30 @@ pub(super) fn plan(reading: &mut Reading<'_>) {
     let mut machines = std::mem::take(&mut reading.kubernetes.machines);
     let mut blueprints = std::mem::take(&mut reading.kubernetes.blueprints);
     let system = &mut reading.system;
-    evictions(system);
     volume_constraints::report(system);
     if system.workloads.is_empty()
         || machines.is_empty() && blueprints.is_empty() && !system.workloads.iter().any(needs_nodes)
     {
         return without_nodes(system);
     }
-    system.cluster.zones = zones(system, &machines, &blueprints);
-    rename_places(system, &mut machines, &mut blueprints);
-    let zones = system.cluster.zones.value.len();
-    volume_constraints::pin(&mut system.workloads, zones);
+    let Sourced { value: zones, origin } = zones(system, &machines, &blueprints);
+    let mut places = Places { region: merge_regions(system, &machines), zones };
+    for zone in 0..places.zones.len() {
+        if places.zones[zone].is_empty() {
+            places.zones[zone] = places.default_name(zone);
+        }
+    }
+    machines
+        .iter_mut()
+        .for_each(|machine| _ = machine.labels.entry(ZONE.to_owned()).or_insert(places.zones[0].clone()));
+    blueprints.iter_mut().flat_map(|own| &mut own.requirements).for_each(|own| move_to_region(own, &places.region));
+    name_hosts(system, &machines);
+    volume_constraints::pin(&mut system.workloads, &places, &machines);
+    system.cluster.places = Sourced::new(places, origin);
     system.cluster.pools = pools::pools(system, &machines, &blueprints);
+    if machines.is_empty() {
+        system.workloads.iter_mut().for_each(|workload| omit_host_ports(workload, &mut system.ledger));
+    }
     if machines.len() != 1 {
         volume_constraints::keep_exclusive(system);
     }
@@ -72,7 +85,7 @@ fn needs_nodes(workload: &Workload) -> bool {
 }
 
 /// Clears the placement constraints when the scenario has no nodes. Node selectors are dropped silently, and
-/// tolerations are reported as not modelled.
+/// tolerations other than those for lost nodes are reported as not modelled.
 fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;
@@ -81,31 +94,25 @@ fn without_nodes(system: &mut System) {
         for origin in selector.map(|setting| setting.origin).chain(required.map(|setting| setting.origin)) {
             system.ledger.accept(&origin);
         }
-        for toleration in placement.tolerations.drain(..) {
-            system.ledger.omit(&toleration.origin, "the files describe no tainted nodes");
-        }
+        placement.tolerations.retain_mut(|Sourced { value: own, origin }| {
+            let is_for_lost_nodes = own.key.as_deref().is_none_or(|key| key == UNREACHABLE)
+                && own.effect.is_none_or(|effect| effect == "NoExecute");
+            match is_for_lost_nodes {
+                true => own.key = Some(UNREACHABLE.to_owned()),
+                false => system.ledger.omit(origin, "the files describe no tainted nodes"),
+            }
+            own.seconds.iter().for_each(|seconds| system.ledger.accept(&seconds.origin));
+            is_for_lost_nodes
+        });
+        (placement.never_preempts, placement.overhead) = (None, None);
+        omit_host_ports(workload, &mut system.ledger);
     }
 }
 
-/// Imports `tolerationSeconds` only if all workloads use the same value, because a scenario has a single eviction delay
-/// for the whole cluster.
-fn evictions(system: &mut System) {
-    let longest =
-        |workload: &Workload| workload.placement.eviction_seconds.iter().map(|time| time.value).reduce(f64::max);
-    let evicted = || system.workloads.iter().filter(|workload| workload.kind != "DaemonSet");
-    let mut times = evicted().map(|workload| longest(workload).unwrap_or(EVICTION_SECONDS));
-    let common = times.next().filter(|first| first.is_finite() && times.all(|time| time == *first));
-    let applied = common.unwrap_or(EVICTION_SECONDS);
-    system.cluster.eviction_seconds = common.filter(|seconds| *seconds != EVICTION_SECONDS);
-    for workload in &system.workloads {
-        for time in &workload.placement.eviction_seconds {
-            if time.value == applied || workload.kind == "DaemonSet" {
-                system.ledger.accept(&time.origin);
-            } else {
-                let reason = "all pods leave a lost node after the same time, `cluster.node_lifecycle.toleration`";
-                system.ledger.omit(&time.origin, reason);
-            }
-        }
+/// Leaves out a workload's host ports, because a guessed number of nodes must not decide whether its pods fit.
+fn omit_host_ports(workload: &mut Workload, ledger: &mut Ledger) {
+    for port in workload.placement.host_ports.drain(..) {
+        ledger.omit(&port.origin, "pods that share the ports of a node are kept apart only if the files have Nodes");
     }
 }
 
@@ -145,54 +152,65 @@ fn zones(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) ->
     Sourced::new(names, described.unwrap_or_else(|| Origin::guess("the files do not list the zones")))
 }
 
-/// The value of the zone label in the scenario.
-fn zone_label(zone: usize) -> String {
-    format!("{}-{zone}", system::REGION)
+/// Moves everything to one region, and returns its name. Reports the others that the files name.
+fn merge_regions(system: &mut System, machines: &[Machine]) -> String {
+    let of_nodes = machines.iter().filter_map(|own| Some((own.labels.get(REGION)?.clone(), Some(own.origin.clone()))));
+    let mut named: BTreeMap<String, Option<Origin>> = of_nodes.collect();
+    for workload in &mut system.workloads {
+        let origin = workload.origins.of("").next().cloned();
+        let required =
+            workload.placement.requirements().filter(|own| own.key == REGION && own.operator == Operator::In);
+        named.extend(required.filter_map(|own| Some((own.values.first()?.clone(), origin.clone()))));
+    }
+    let region = named.keys().next().map_or(system::REGION, String::as_str).to_owned();
+    for (name, location) in named.iter().skip(1).filter_map(|(name, own)| Some((name, own.as_ref()?.location()?))) {
+        let reason = format!("it is merged with {region}, so the two have no latency between them and fail together");
+        system.ledger.report(Omission::new(location.clone(), "Region", name, "").reason(reason));
+    }
+    let all = system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements());
+    all.for_each(|own| move_to_region(own, &region));
+    region
 }
 
-/// Replaces the names of zones and regions with those of the scenario.
-fn rename_places(system: &mut System, machines: &mut [Machine], blueprints: &mut [Blueprint]) {
-    let zones: BTreeMap<&String, String> =
-        system.cluster.zones.value.iter().enumerate().map(|(zone, name)| (name, zone_label(zone))).collect();
-    let rename = |requirement: &mut Requirement| match (requirement.key.as_str(), requirement.operator) {
-        (ZONE, _) => {
-            for value in &mut requirement.values {
-                *value = zones.get(value).unwrap_or(value).clone();
-            }
-        }
-        (REGION, Operator::In) => requirement.values = vec![system::REGION.to_owned()],
-        _ => {}
-    };
-    system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements()).for_each(rename);
-    blueprints.iter_mut().flat_map(|blueprint| &mut blueprint.requirements).for_each(rename);
-    for machine in machines {
-        let zone = machine.labels.get(ZONE).and_then(|name| zones.get(name)).cloned();
-        machine.labels.insert(ZONE.to_owned(), zone.unwrap_or_else(|| zone_label(0)));
+fn move_to_region(requirement: &mut Requirement, region: &str) {
+    if requirement.key == REGION && requirement.operator == Operator::In {
+        requirement.values = vec![region.to_owned()];
     }
 }
 
-/// Whether the nodes of `pool` in `zone` meet every requirement of the node selector `term`.
-fn meets(pool: &Pool, zone: usize, term: &[Requirement]) -> bool {
+/// Makes the requirements on hosts that the files describe refer to the names of their nodes.
+fn name_hosts(system: &mut System, machines: &[Machine]) {
+    let names = machines.iter().flat_map(|own| [(&own.labels[HOST], &own.name), (&own.name, &own.name)]);
+    let names = BTreeMap::from_iter(names);
+    for requirement in system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements()) {
+        let known: Option<Vec<String>> =
+            requirement.values.iter().map(|host| Some((*names.get(host)?).clone())).collect();
+        if let Some(values) = known.filter(|_| requirement.key == HOST && !machines.is_empty()) {
+            (requirement.key, requirement.values) = (HOSTNAME.to_owned(), values);
+        }
+    }
+}
+
+/// Whether a node of `pool`, in a zone and perhaps with a name, meets every requirement of the node selector `term`.
+fn meets(pool: &Pool, (zone, name): (usize, Option<&str>), places: &Places, term: &[Requirement]) -> bool {
     term.iter().all(|requirement| match requirement.key.as_str() {
-        ZONE => requirement.accepts(Some(&zone_label(zone))),
-        REGION => requirement.accepts(Some(system::REGION)),
+        ZONE => requirement.accepts(Some(&places.zones[zone])),
+        REGION => requirement.accepts(Some(&places.region)),
+        HOSTNAME => requirement.accepts(name),
         _ => requirement.is_met(&pool.labels),
     })
 }
 
-/// The number of nodes in `pool` that can run the pods of `workload`. `zones` is the cluster's zone count.
-fn eligible(pool: &Pool, zones: usize, workload: &Workload) -> u32 {
-    if !workload.placement.tolerates(&pool.taints) {
-        return 0;
-    }
+/// The nodes of `pool` that can run the pods of `workload`, by their position.
+fn eligible(pool: &Pool, places: &Places, workload: &Workload) -> impl Iterator<Item = usize> {
     let terms = workload.placement.terms();
-    let turns: Vec<usize> = if pool.zones.is_empty() { (0..zones).collect() } else { pool.zones.clone() };
-    let count = pool.count.value as usize;
-    let nodes = |(turn, zone): (usize, &usize)| match terms.iter().any(|term| meets(pool, *zone, term)) {
-        true => (count + turns.len() - 1 - turn) / turns.len(),
-        false => 0,
-    };
-    turns.iter().enumerate().map(nodes).sum::<usize>() as u32
+    let count = if workload.placement.tolerates(&pool.taints) { pool.count.value as usize } else { 0 };
+    (0..count).filter(move |index| {
+        let zone =
+            if pool.zones.is_empty() { index % places.zones.len() } else { pool.zones[index % pool.zones.len()] };
+        let name = pool.nodes.get(*index).map(|node| node.name.as_str());
+        terms.iter().any(|term| meets(pool, (zone, name), places, term))
+    })
 }
 
 /// Gives the DaemonSet at `position` a pod on each node that it can run on.
@@ -201,7 +219,7 @@ fn count_daemons(system: &mut System, position: usize) {
     let cluster = &system.cluster;
     let mut replicas = Sourced::new(0, Origin::Default(super::field_values::KUBERNETES));
     for pool in &cluster.pools {
-        let nodes = eligible(pool, cluster.zones.value.len(), workload);
+        let nodes = eligible(pool, &cluster.places.value, workload).count() as u32;
         replicas.value += nodes;
         if nodes > 0 && pool.count.origin.is_guess() {
             replicas.origin = Origin::guess("one pod on each of the guessed nodes");

@@ -1,12 +1,13 @@
 //! Reads Node objects, and the NodePools from which Karpenter creates nodes.
 //!
-//! Sources: Kubernetes 1.33, and Karpenter's `NodePool` (v1) and `Provisioner` (v1alpha5). Karpenter chooses the size
+//! Sources: Kubernetes 1.34, and Karpenter's `NodePool` (v1) and `Provisioner` (v1alpha5). Karpenter chooses the size
 //! of each node at run time, so the importer guesses it. Consolidation, node expiry and spot interruptions are reported
 //! as not modelled.
 
 use std::collections::BTreeMap;
 
 use super::super::field_values::{choice, only, unmodelled};
+use super::super::live_state::is_ready;
 use super::super::placement::{EFFECTS, HOST, label_key};
 use super::super::selectors::{equal, expressions};
 use super::super::{Object, labels};
@@ -21,12 +22,18 @@ use crate::yaml::{Node, ParseError};
 const POOL_LABELS: [&str; 4] =
     ["karpenter.sh/nodepool", "eks.amazonaws.com/nodegroup", "cloud.google.com/gke-nodepool", "agentpool"];
 
+/// The taints that follow from a cordon, or from a node being down.
+const IMPLIED_TAINTS: [&str; 3] = ["unschedulable", "unreachable", "not-ready"];
+
 const CAPACITY_TYPE: &str = "karpenter.sh/capacity-type";
 const CONSOLIDATION: &str = "nodes are added and removed as by the Cluster Autoscaler, not consolidated";
 
 /// The labels, taints and capacity of a Kubernetes Node object.
 #[derive(Clone, Debug)]
 pub(in crate::kubernetes) struct Machine {
+    pub(in crate::kubernetes) name: String,
+    pub(super) is_cordoned: bool,
+    pub(super) is_down: bool,
     pub(super) pool: String,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) taints: Vec<Taint>,
@@ -53,7 +60,8 @@ pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>
     let node = object.node;
     let mut labels = node_labels(node.at("metadata.labels"))?;
     labels.entry(HOST.to_owned()).or_insert_with(|| object.own_name().to_owned());
-    only(node.at("spec.unschedulable"), "false", "the node is not cordoned in the scenario");
+    let is_cordoned = node.at("spec.unschedulable").is_true();
+    node.at("spec.unschedulable").accept();
     let resource = |name: &str| {
         let all = ["status.allocatable", "status.capacity"].map(|path| node.at(path).key(name));
         let given = all.into_iter().find(|value| !value.is_null()).unwrap_or(all[0]);
@@ -65,6 +73,9 @@ pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>
         Ok(value.map(|value| Sourced::new(value, given.place())))
     };
     let machine = Machine {
+        name: object.own_name().to_owned(),
+        is_cordoned,
+        is_down: is_ready(node) == Some(false),
         pool: POOL_LABELS.iter().find_map(|key| labels.get(*key)).map_or("nodes", String::as_str).to_owned(),
         taints: taints(node.at("spec.taints"))?,
         cpu_millis: resource("cpu")?.map(|cores| cores.map(|cores| (cores * 1e3).round().max(1.0))),
@@ -135,8 +146,7 @@ fn taints(node: &Node) -> Result<Vec<Taint>, ParseError> {
         let key =
             item.key("key").peek().filter(|key| !key.is_empty()).ok_or_else(|| item.error("a taint with a key"))?;
         item.accept();
-        if key.starts_with("node.kubernetes.io/") {
-            item.omit("all nodes are healthy when the scenario starts");
+        if key.strip_prefix("node.kubernetes.io/").is_some_and(|name| IMPLIED_TAINTS.contains(&name)) {
             continue;
         }
         all.push(Taint { key: key.to_owned(), value: item.key("value").text_or(""), effect: effect.value });

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::placement::{HOST, REGION, ZONE};
+use super::super::placement::{HOST, HOSTNAME, REGION, ZONE};
 use super::sizing::{self, Demand};
-use super::{Blueprint, Machine, eligible, meets, usual_value, zone_label};
+use super::{Blueprint, Machine, eligible, meets, usual_value};
 use crate::field_accounting::Omission;
-use crate::system::{Operator, Pool, Requirement, System, Workload};
+use crate::system::{NamedNode, Operator, Places, Pool, Requirement, System, Workload};
 use crate::value_origin::{Origin, Sourced};
 
 type Labels = BTreeMap<String, String>;
@@ -17,8 +17,10 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
     let requirements = system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements());
     let keys: BTreeSet<String> =
         requirements.map(|requirement| requirement.key.clone()).filter(|key| !is_place(key)).collect();
-    let zones = system.cluster.zones.value.len();
-    let mut pools = from_machines(machines, &keys, zones);
+    let places = &system.cluster.places.value;
+    let mut pools = from_machines(machines, &keys, places);
+    // A dump shows all the nodes that there are.
+    let is_complete = blueprints.is_empty() && system.workloads.iter().any(|workload| !workload.live.pods.is_empty());
     let guessed = Blueprint { name: "general".to_owned(), ..Blueprint::default() };
     let blueprints: Vec<&Blueprint> = blueprints.iter().chain([&guessed]).collect();
     let mut added: BTreeMap<(usize, Labels), Vec<Demand>> = BTreeMap::new();
@@ -27,12 +29,14 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
     for workload in &system.workloads {
         let mut demand = Demand::for_workload(workload, system);
         let is_daemon = workload.kind == "DaemonSet";
-        if pools.iter().any(|pool| demand.fits(pool) && eligible(pool, zones, workload) > 0) {
+        let has_nodes = !workload.live.pods.is_empty() || !machines.is_empty() && is_daemon || is_complete;
+        if has_nodes || pools.iter().any(|pool| demand.fits(pool) && eligible(pool, places, workload).next().is_some())
+        {
             continue;
         }
-        let (blueprint, labels, allowed) = choose(workload, &blueprints, &keys, zones).unwrap_or_else(|| {
+        let (blueprint, labels, allowed) = choose(workload, &blueprints, &keys, places).unwrap_or_else(|| {
             notes.push((workload.name.clone(), "no node can meet its node selector and affinity"));
-            (blueprints.len() - 1, Labels::new(), (0..zones).collect())
+            (blueprints.len() - 1, Labels::new(), (0..places.zones.len()).collect())
         });
         if blueprint + 1 == blueprints.len() && (blueprint > 0 || !machines.is_empty()) && !is_daemon {
             notes.push((workload.name.clone(), "no Node or NodePool in the files can run its pods; nodes are guessed"));
@@ -52,7 +56,7 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
         .collect();
     let used: BTreeSet<usize> = added.keys().map(|(blueprint, _)| *blueprint).collect();
     for ((blueprint, labels), demands) in added {
-        pools.push(add(blueprints[blueprint], labels, &demands, &daemons, zones));
+        pools.push(add(blueprints[blueprint], labels, &demands, &daemons, places));
     }
     for (_, unused) in blueprints.iter().enumerate().filter(|(index, _)| !used.contains(index)) {
         unused.limits.iter().flatten().for_each(|limit| system.ledger.accept(&limit.origin));
@@ -65,12 +69,12 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
 }
 
 fn is_place(key: &str) -> bool {
-    matches!(key, ZONE | REGION)
+    matches!(key, ZONE | REGION | HOSTNAME)
 }
 
 /// Groups Node objects into pools. Nodes that differ only in their zone share a pool. Only the labels in `keys` are
 /// compared.
-fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> Vec<Pool> {
+fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, places: &Places) -> Vec<Pool> {
     let mut pools: Vec<Pool> = Vec::new();
     let mut positions = BTreeMap::new();
     for machine in machines {
@@ -83,6 +87,7 @@ fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) ->
         // Compare memory in units of 64 MiB, because nodes of the same type differ by a few pages.
         let size =
             (cpu_millis.value as u64, memory_bytes.value as u64 >> 26, machine.pods.as_ref().map(|pods| pods.value));
+        let most_memory = memory_bytes.value;
         let position = *positions.entry((&machine.pool, size, labels.clone(), &machine.taints)).or_insert(pools.len());
         if position == pools.len() {
             let name = machine.pool.clone();
@@ -91,16 +96,23 @@ fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) ->
             let count = Sourced::new(0, machine.origin.clone());
             pools.push(Pool { name, count, cpu_millis, memory_bytes, pods, labels, taints, ..Pool::default() });
         }
-        pools[position].count.value += 1;
-        pools[position].zones.extend((0..zones).find(|zone| machine.labels.get(ZONE) == Some(&zone_label(*zone))));
+        let pool = &mut pools[position];
+        pool.count.value += 1;
+        // The pods that run on the largest node must fit.
+        pool.memory_bytes.value = pool.memory_bytes.value.max(most_memory);
+        let zone = places.zones.iter().position(|zone| machine.labels.get(ZONE) == Some(zone)).unwrap_or(0);
+        let Machine { is_cordoned, is_down, .. } = *machine;
+        pool.nodes.push(NamedNode { name: machine.name.clone(), zone, is_cordoned, is_down });
     }
     for pool in &mut pools {
-        let mut left = vec![0; zones];
-        pool.zones.iter().for_each(|zone| left[*zone] += 1);
-        let is_even =
-            left.iter().enumerate().all(|(zone, nodes)| *nodes == (pool.zones.len() + zones - 1 - zone) / zones);
-        if is_even {
-            pool.zones.clear();
+        // Let the zones take turns, so that an even pool needs no list of them.
+        let mut counts = vec![0; places.zones.len()];
+        pool.nodes.sort_by_cached_key(|node| {
+            counts[node.zone] += 1;
+            (counts[node.zone], node.zone)
+        });
+        if pool.nodes.iter().enumerate().any(|(index, node)| node.zone != index % places.zones.len()) {
+            pool.zones = pool.nodes.iter().map(|node| node.zone).collect();
         }
     }
     pools
@@ -112,25 +124,24 @@ fn choose(
     workload: &Workload,
     blueprints: &[&Blueprint],
     keys: &BTreeSet<String>,
-    zones: usize,
+    places: &Places,
 ) -> Option<(usize, Labels, Vec<usize>)> {
     let terms = workload.placement.terms();
     let mut usable =
         blueprints.iter().enumerate().filter(|(_, blueprint)| workload.placement.tolerates(&blueprint.taints));
     usable.find_map(|(index, blueprint)| {
         let pool = Pool { labels: terms.iter().find_map(|term| labels(term, blueprint, keys))?, ..Pool::default() };
-        let is_allowed =
-            |zone: &usize| has_zone(blueprint, *zone) && terms.iter().any(|term| meets(&pool, *zone, term));
-        let allowed: Vec<usize> = (0..zones).filter(is_allowed).collect();
+        let is_allowed = |zone: &usize| {
+            has_zone(blueprint, &places.zones[*zone])
+                && terms.iter().any(|term| meets(&pool, (*zone, None), places, term))
+        };
+        let allowed: Vec<usize> = (0..places.zones.len()).filter(is_allowed).collect();
         (!allowed.is_empty()).then_some((index, pool.labels, allowed))
     })
 }
 
-fn has_zone(blueprint: &Blueprint, zone: usize) -> bool {
-    blueprint
-        .requirements
-        .iter()
-        .all(|requirement| requirement.key != ZONE || requirement.accepts(Some(&zone_label(zone))))
+fn has_zone(blueprint: &Blueprint, zone: &str) -> bool {
+    blueprint.requirements.iter().all(|requirement| requirement.key != ZONE || requirement.accepts(Some(zone)))
 }
 
 /// Chooses values for the node labels `keys` that satisfy both the pool's `blueprint` and the node selector `term`.
@@ -160,7 +171,8 @@ fn labels(term: &[Requirement], blueprint: &Blueprint, keys: &BTreeSet<String>) 
 }
 
 /// Creates a node pool from `blueprint`, with `labels`, that is large enough for `demands`.
-fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Demand], zones: usize) -> Pool {
+fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Demand], places: &Places) -> Pool {
+    let zones = places.zones.len();
     let is_given = |key: &String| {
         blueprint.requirements.iter().any(|requirement| requirement.key == *key && requirement.values.len() == 1)
     };
@@ -177,7 +189,7 @@ fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Dem
     let is_host = labels.contains_key(HOST);
     let own_zones: Vec<usize> = match (is_host, demands.first()) {
         (true, Some(first)) => first.zones.iter().copied().take(1).collect(),
-        _ => (0..zones).filter(|zone| has_zone(blueprint, *zone)).collect(),
+        _ => (0..zones).filter(|zone| has_zone(blueprint, &places.zones[*zone])).collect(),
     };
     let mut pool = sizing::pool(demands, daemons, &own_zones, blueprint, is_host);
     let limits = blueprint.limits.iter().flatten().map(|limit| &limit.origin);

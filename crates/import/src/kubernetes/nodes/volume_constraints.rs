@@ -1,9 +1,9 @@
 //! Approximates a Deployment's PersistentVolumeClaim with scheduling constraints, because only StatefulSets have
 //! volumes in a scenario.
 
-use super::super::placement::{HOST, ZONE};
-use super::zone_label;
-use crate::system::{Neighbours, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero};
+use super::super::placement::{HOST, HOSTNAME, ZONE};
+use super::Machine;
+use crate::system::{Neighbours, Places, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero};
 use crate::value_origin::Sourced;
 
 /// Whether a second pod of `workload` may be unable to mount its volume.
@@ -14,10 +14,10 @@ fn is_exclusive(workload: &Workload) -> bool {
     // Pods on the same node can share the volume. With a local volume they are always on the same node, because the
     // scheduler places them where the volume is.
     let is_on_one_node = volume.reach == Reach::Node
-        || placement
-            .terms()
-            .iter()
-            .all(|term| term.iter().any(|requirement| requirement.key == HOST && requirement.values.len() == 1))
+        || placement.terms().iter().all(|term| {
+            term.iter()
+                .any(|requirement| [HOST, HOSTNAME].contains(&&*requirement.key) && requirement.values.len() == 1)
+        })
         || rules.any(|rule| !rule.is_apart && rule.on == Scope::Node && rule.weight.is_none());
     volume.sharing == Sharing::OnePod || (volume.sharing == Sharing::OneNode && !is_on_one_node)
 }
@@ -55,20 +55,27 @@ pub(super) fn report(system: &mut System) {
     }
 }
 
-/// Pins each Deployment that has a zonal volume to one zone. Skips a Deployment that already selects zones or hosts, or
-/// has a required pod affinity or anti-affinity rule.
-pub(super) fn pin(workloads: &mut [Workload], zones: usize) {
-    let mut turns = (0..zones).cycle();
+/// Pins each Deployment that has a zonal volume to the zone of its pod. Without a pod, guesses one, unless the Deployment
+/// already selects zones or hosts, or has a required pod affinity or anti-affinity rule.
+pub(super) fn pin(workloads: &mut [Workload], places: &Places, machines: &[Machine]) {
+    let mut turns = places.zones.iter().cycle();
     for workload in workloads.iter_mut().filter(|workload| workload.stateful.is_none() && workload.kind != "DaemonSet")
     {
         let placement = &mut workload.placement;
-        let is_free = !placement.requirements().any(|requirement| requirement.key == ZONE || requirement.key == HOST)
+        let is_free = !placement.requirements().any(|requirement| [ZONE, HOST, HOSTNAME].contains(&&*requirement.key))
             && placement.neighbours.iter().all(|rule| rule.value.weight.is_some());
-        if is_free && placement.claim.as_ref().is_some_and(|claim| claim.value.reach <= Reach::Zone) {
-            let zone = turns.next().unwrap_or(0);
-            let reason = "its volume is in one zone, which the files do not name";
-            placement.selector.push(Sourced::guess(Requirement::equal(ZONE, &zone_label(zone)), reason));
-        }
+        let Some(claim) = placement.claim.as_ref().filter(|claim| claim.value.reach <= Reach::Zone) else { continue };
+        let node = workload.live.pods.iter().find_map(|pod| pod.node.as_ref());
+        let home = node.and_then(|node| machines.iter().find(|machine| machine.name == *node)).map(|machine| {
+            let own = match claim.value.reach {
+                Reach::Node => Requirement::equal(HOSTNAME, &machine.name),
+                _ => Requirement::equal(ZONE, &machine.labels[ZONE]),
+            };
+            Sourced::new(own, machine.origin.clone())
+        });
+        let reason = "its volume is in one zone, which the files do not name";
+        let guess = || Some(Sourced::guess(Requirement::equal(ZONE, turns.next()?), reason));
+        placement.selector.extend(home.or_else(|| is_free.then(guess)?));
     }
 }
 
@@ -80,6 +87,7 @@ pub(super) fn keep_exclusive(system: &mut System) {
         let rule = Neighbours {
             is_apart: true,
             on: Scope::Region,
+            is_same_version: false,
             weight: None,
             namespaces: Vec::new(),
             selector: Vec::new(),

@@ -2,9 +2,11 @@
 //!
 //! Each traffic source (a stream) starts at 10 req/s, and each service time at 2 ms. Service times are reduced until
 //! every CPU limit, autoscaler target, timeout and concurrency limit has headroom. Rates are then reduced to meet the
-//! remaining limits. Each stage is one pass over the acyclic call graph.
+//! remaining limits. Each stage is one pass over the acyclic call graph. Where an autoscaler in a dump reports its CPU
+//! usage, the rate and the service time are then raised to match it.
 
 mod limits;
+mod reported_cpu;
 
 pub(super) use self::limits::{CLIENTS, LoadLimits};
 use self::limits::{Capacity, TARGET_SHARE, UTILISATION};
@@ -90,8 +92,10 @@ impl Baseline {
         model.fit_latency();
         model.add_up_latency();
         model.spread_load(&vec![RATE_PER_SECOND; streams.len()]);
+        let mut guesses = model.guesses(true);
+        model.match_reported_cpu(system, &mut guesses);
         Baseline {
-            streams: model.guesses(true),
+            streams: guesses,
             external_seconds: model.external_seconds,
             work_seconds: model.nodes.iter().map(|node| node.work_seconds).collect(),
         }

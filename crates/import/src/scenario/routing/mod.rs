@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use self::steps::Plan;
 pub(super) use self::steps::citations_only;
 use super::healthy_load_guesses::LoadLimits;
+use super::platform::{Forwarded, Platform};
 use super::span;
 use crate::ron_output::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Caller, Leg, ResolvedRoute, Router, System, Workload};
@@ -41,6 +42,8 @@ pub(super) struct Inbound {
     pub(super) needs_keys: bool,
     /// An extra service that models the gateway, if its routes are too complex to express in a traffic source.
     pub(super) proxy: Option<Entry>,
+    /// The work of the ingress controller, if the files have its pods.
+    pub(super) forwarded: Option<Forwarded>,
 }
 
 impl System {
@@ -110,7 +113,7 @@ impl System {
     }
 
     /// The traffic that enters at `workload`. `front` is its Service, or its own name if it has none.
-    pub(super) fn inbound(&self, workload: &Workload, front: &str) -> Inbound {
+    pub(super) fn inbound(&self, workload: &Workload, front: &str, platform: &Platform) -> Inbound {
         let (routes, front) = self.inbound_routes(&workload.name, front);
         let plan = Plan::new(self, &routes);
         let mut reached = plan.reached();
@@ -120,7 +123,16 @@ impl System {
         let is_per_client =
             |route: &ResolvedRoute| !route.rule.rate_limits.is_empty() || route.rule.client_concurrency.is_some();
         let needs_keys = routes.iter().any(is_per_client) || self.uses_hashing(&routes);
-        let (fields, proxy) = if routes.is_empty() {
+        let controller = platform.controller(plan.router()).filter(|_| !self.gateway_routes(&workload.name).is_empty());
+        let forwarded = controller.map(|controller| Forwarded {
+            controller: controller.clone(),
+            endpoint: workload.name.clone(),
+            steps: plan.steps(),
+            upstreams: plan.upstreams(),
+        });
+        let (fields, proxy) = if let Some(forwarded) = &forwarded {
+            (forwarded.client(), None)
+        } else if routes.is_empty() {
             reached.push((100.0, workload.name.clone()));
             (vec![self.entry_targets(&reached)], None)
         } else if let Some(settings) = plan.workload_fields() {
@@ -132,7 +144,7 @@ impl System {
             let name = name.into_iter().find(|name| self.workload(name).is_none()).unwrap_or_default();
             (vec![field("to", text(&name))], Some(gateway(&name, &plan)))
         };
-        Inbound { front, reached, covered, fields, needs_keys, proxy }
+        Inbound { front, reached, covered, fields, needs_keys, proxy, forwarded }
     }
 
     /// Whether hash-based load balancing is used by these routes, or anywhere else in the imported files.

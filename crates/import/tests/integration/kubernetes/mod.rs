@@ -1,5 +1,7 @@
 //! Tests the import of Kubernetes workloads, placement, autoscalers and releases.
 
+mod admission;
+mod live_cluster;
 mod mistakes;
 mod objects;
 mod placement;

@@ -12,7 +12,8 @@ fn services(imported: &Imported) -> Vec<String> {
 #[test]
 fn fields_added_by_the_api_server_are_not_reported() {
     let imported = manifests(&[EXPORTED]);
-    assert_complete(&imported);
+    assert_reports(&imported, "placement", "the dump lacks its Pods");
+    assert_eq!(imported.draft.omissions().len(), 1);
     assert_eq!(services(&imported), ["api"]);
     assert_has(&imported, "services.api.replicas=3");
 }
@@ -47,7 +48,6 @@ fn unsupported_kinds_are_reported_and_get_no_traffic() {
         (object("v1", "Pod", "test", "spec: { restartPolicy: Never, containers: [{ name: t }] }"), "one-shot", false),
         (object("chaos-mesh.org/v1alpha1", "DNSChaos", "kill", "spec: { action: error }"), "Chaos Mesh", true),
         (object("litmuschaos.io/v1alpha1", "ChaosEngine", "kill", "spec: { engineState: active }"), "Litmus", true),
-        (object("v1", "ResourceQuota", "team", "spec: { hard: { pods: 4 } }"), "beyond the quota", true),
         (deployment("other", "", "", "").replace("apps/v1", "example.com/v1"), "API group", true),
     ];
     for (other, reason, affects_traffic) in others {

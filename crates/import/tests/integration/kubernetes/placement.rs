@@ -43,7 +43,7 @@ fn a_pinned_service_goes_down_with_its_zone_and_a_spread_one_survives() {
     let api = |pod: &str| manifests(&[&deployment("api", "replicas: 3", pod, ""), &load_balancer()]);
     for pinned in [api(&format!("nodeSelector: {{ {ZONE}: eu-west-1b }}")), api(&affinity)] {
         assert_complete(&pinned);
-        assert!(pinned.text.contains("Zone 0 is eu-west-1b") && pinned.text.contains("(zones: 3) }, // guess"));
+        assert!(pinned.text.contains(r#"["eu-west-1b", "main-1", "main-2"]"#), "{}", pinned.text);
         assert_eq!([0, 1].map(|zone| without_zone(&pinned, zone)), [1.0, 0.0]);
     }
     for spread in [api(&spread(ZONE, "app: api")), api(&apart(ZONE, "app: api"))] {
@@ -97,7 +97,7 @@ fn ineffective_or_unsupported_scheduling_constraint_is_reported() {
     let api = |pod: &str| manifests(&[&deployment("api", "replicas: 3", pod, "")]);
     let mistyped = api(&spread(ZONE, "app: apl"));
     assert!(mistyped.load(&[]).scenario.services["api"].pod.spread.is_empty());
-    assert_reports(&mistyped, "topologySpreadConstraints[0]", "does not select the workload's own pods");
+    assert_reports(&mistyped, "topologySpreadConstraints[0]", "selects no pod");
     assert_reports(&api(&spread("example.com/rack", "app: api")), "topologySpreadConstraints[0]", "topology domains");
     assert_reports(&api("schedulerName: volcano"), "schedulerName", "kube-scheduler");
 }
@@ -143,7 +143,8 @@ fn a_daemon_set_has_one_pod_on_each_node() {
     assert_has(&imported, "services.api.rollout=Rolling(max_surge: 0, max_unavailable: 1)");
     let results = imported.run(&[]);
     assert_eq!((error_rate(&results), pending(&results)), (0.0, 0.0));
-    assert!(pending(&imported.run(&["services.api.replicas=7"])) > 0.9);
+    let more = imported.run(&["nodes.general.count=7"]);
+    assert_eq!(metric(&more, "service", "api", "replicas.mean"), 7.0);
 }
 
 #[test]
@@ -154,12 +155,10 @@ fn priorities_and_eviction_times_are_imported() {
     let imported = manifests(&[&class, &api]);
     assert_complete(&imported);
     assert_has(&imported, "services.api.pod.priority=1000");
-    assert_has(&imported, "cluster.node_lifecycle.toleration=20s");
+    assert!(imported.text.contains(r#"effect: NoExecute, stays_for: "20s""#), "{}", imported.text);
     let mixed = manifests(&[&api, &deployment("web", "", "", "")]);
     assert_reports(&mixed, "priorityClassName", "not in the files");
-    assert_reports(&mixed, "tolerationSeconds", "after the same time");
-    let for_ever = manifests(&[&deployment("api", "", "tolerations: [{ operator: Exists }]", "")]);
-    assert!(for_ever.omission("operator").is_some_and(|omission| omission.affects_traffic));
+    assert_complete(&manifests(&[&deployment("api", "", "tolerations: [{ operator: Exists }]", "")]));
 }
 
 #[test]

@@ -106,8 +106,8 @@ fn disruption_budget_supports_match_expressions_and_an_empty_selector() {
         assert_reports(&manifests(&[&api, &nothing]), "spec", "selects no pod");
     }
     let shared = manifests(&[&api, &deployment("web", "", "", ""), &everything]);
-    assert_has(&shared, "services.web.budget=MaxUnavailable(2)");
-    assert_reports(&shared, "selector", "share the budget");
+    assert_has(&shared, "services.web.budget=MinAvailable(2)");
+    assert_eq!(shared.text.matches(r#"shared_budget: "a""#).count(), 2);
     let twice = manifests(&[&api, &everything, &budget("b", &format!("maxUnavailable: 1, {expression}"))]);
     assert_has(&twice, "services.api.budget=MaxUnavailable(0)");
 }

@@ -42,7 +42,7 @@ spec:
         - name: api
           image: example/api
           args: [gunicorn, --workers, "<<2|3>>", --threads, "<<4|8>>", --timeout, "20", app]
-          ports: [{ containerPort: 8080<<|, hostPort: 8080>> }]
+          ports: [{ containerPort: 8080<<|, hostPort: 8080>> }, { name: metrics, containerPort: 9090 }]
           env:
             - { name: DATABASE_URL, value: "postgres://db/shop" }
             - { name: DB_POOL_SIZE, value: "<<5|3>>" }
