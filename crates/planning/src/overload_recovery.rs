@@ -13,6 +13,7 @@ use crate::load_limit_search::{Grid, Limit, Located};
 use crate::load_scaling::rounded;
 use crate::results::Recovery;
 use crate::system_under_test::System;
+use crate::system_under_test::without_events;
 use crate::variant_results::Trial;
 use crate::variant_runner::Halt;
 
@@ -60,7 +61,7 @@ pub(crate) fn find(
         };
         let mut calm = scenario.clone();
         calm.faults.clear();
-        let overrides = [held, drill(start), loss.overrides(&calm)].concat();
+        let overrides = [held, without_events(&system.question.loaded), drill(start), loss.overrides(&calm)].concat();
         Ok(system.runner.run(system.template, &[overrides], REPLICATIONS)?.remove(0))
     };
     let top = grid.index(limit.below.factor);
@@ -89,18 +90,19 @@ pub(crate) fn find(
     }))
 }
 
-/// Returns overrides that remove all other events and measure errors and latency in three windows: before the overload
-/// (from `start`), halfway through recovery, and after it.
+/// Returns overrides that measure errors and latency in three windows: before the overload (from `start`),
+/// halfway through recovery, and after it.
 fn drill(start: SimDuration) -> Vec<String> {
     let later = start + WINDOW + OVERLOAD + WITHIN;
     let checks = [start, later - WITHIN / 2, later].map(|from| {
         let during = format!("during: Between(\"{from}\", \"{}\")", from + WINDOW);
         format!("(metric: \"run.error_rate\", below: \"100%\", {during}), (metric: \"run.latency.mean\", below: \"1h\", {during})")
     });
-    let mut overrides =
-        ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "sample_every=5s"].map(String::from).to_vec();
-    overrides.extend([format!("duration={}", later + WINDOW), format!("expect=[{}]", checks.join(", "))]);
-    overrides
+    vec![
+        "sample_every=5s".to_owned(),
+        format!("duration={}", later + WINDOW),
+        format!("expect=[{}]", checks.join(", ")),
+    ]
 }
 
 fn has_recovered(trial: &Trial) -> bool {

@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use gameday_analysis::Template;
+use language::Loaded;
 use language::schema::Scenario;
 use sim_core::condition::ConditionKind;
 
@@ -185,4 +186,15 @@ fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
         rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()))
     };
     outcomes.iter().min_by(order).expect("there is at least one loss").clone()
+}
+
+/// The overrides that remove all faults, actions and releases. The pods of a rollout that is under way are placed afresh.
+pub(crate) fn without_events(Loaded { scenario, inputs, .. }: &Loaded) -> Vec<String> {
+    let is_rolling = |name: &&String| inputs.extensions.running(name).iter().any(|pod| pod.version.is_some());
+    let rolling = scenario
+        .services
+        .keys()
+        .filter(is_rolling)
+        .map(|name| format!("services.{}.running=[]", language::text::key(name)));
+    ["faults=[]", "actions=[]", "releases=[]", "pipelines={}"].map(String::from).into_iter().chain(rolling).collect()
 }

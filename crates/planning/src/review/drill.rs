@@ -12,6 +12,7 @@ use sim_core::{SimDuration, Time};
 use super::results::DrillName;
 use super::scope::{Part, Scope};
 use super::traffic_surge_size::Surge;
+use crate::system_under_test::without_events;
 
 /// The time at which a fault drill injects its fault. If the service starts above its autoscaler's minimum, the later
 /// time `SETTLED` is used, so that the service can scale down first.
@@ -197,7 +198,7 @@ impl Drill {
         if self.kind == Kind::AsWritten {
             return vec![Vec::new()];
         }
-        let mut common = baseline_overrides(scenario, is_imported && self.kind == Kind::NoFault);
+        let mut common = baseline_overrides(loaded, is_imported && self.kind == Kind::NoFault);
         if let Kind::Surge(surge) = &self.kind {
             return vec![[common, surge.overrides(loaded)].concat()];
         }
@@ -298,10 +299,10 @@ pub(super) fn mean_rates(scenario: &Scenario) -> impl Iterator<Item = (String, f
 
 /// Returns overrides that remove all faults, actions and releases, and hold the load at its mean. Checks other than
 /// SLOs are removed unless `keeps_checks` is true.
-pub(super) fn baseline_overrides(scenario: &Scenario, keeps_checks: bool) -> Vec<String> {
-    let cleared =
-        ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "guard=false", "monitoring=None", "sample_every=5s"];
-    let mut overrides = cleared.map(String::from).to_vec();
+pub(super) fn baseline_overrides(loaded: &Loaded, keeps_checks: bool) -> Vec<String> {
+    let scenario = &loaded.scenario;
+    let mut overrides = without_events(loaded);
+    overrides.extend(["guard=false", "monitoring=None", "sample_every=5s"].map(String::from));
     overrides.extend(
         mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", crate::load_scaling::rounded(rate))),
     );

@@ -202,6 +202,16 @@ impl Proposal {
             mistake(self.head.position(flaw), flaw.message.clone(), &is_gone)
         };
         let mut all: Vec<Mistake> = new_flaws(&head.mistakes, &base.mistakes).into_iter().map(of_flaw).collect();
+        for (index, message) in intermediates.versions.harms_of_applying() {
+            match all.iter_mut().find(|own| own.message == *message) {
+                Some(known) => known.changes.push(*index),
+                None => all.push(Mistake {
+                    position: Some(intermediates.versions.changes[*index].position.clone()),
+                    message: message.clone(),
+                    changes: vec![*index],
+                }),
+            }
+        }
         let unread = self.head.unread();
         let of_file = |flaw: &Flaw| Mistake {
             position: self.head.position(flaw),

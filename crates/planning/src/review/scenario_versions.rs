@@ -201,6 +201,14 @@ impl<'a> Versions<'a> {
         Ok(Versions { base, head, changes, renames, undo: Undo::Scenario(edits) })
     }
 
+    /// The index of each change that does harm when it is applied to the old version, and that harm.
+    pub(super) fn harms_of_applying(&self) -> &[(usize, String)] {
+        match &self.undo {
+            Undo::Configuration(comparison) => comparison.harms_of_applying(),
+            Undo::Scenario(_) => &[],
+        }
+    }
+
     /// Returns the new version with the changes at `indices` reverted, or `None` if the result cannot be imported.
     pub(super) fn without(&self, indices: &[usize]) -> Option<Version> {
         match &self.undo {

@@ -90,7 +90,7 @@ impl Surge {
                 mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", rounded(rate * surge.factor)));
             let run = ["duration=30s", "warm_up=5s"].map(String::from).into_iter().chain(rates).chain(fixed);
             let overrides =
-                baseline_overrides(scenario, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
+                baseline_overrides(loaded, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
             match busy(&runner.run(&base.template, &[overrides], 1)?[0]) {
                 Some(found) if (found / PEAK - 1.0).abs() > PEAK_TOLERANCE => {
                     utilisation = if found > SATURATED { SATURATED_LOAD_FACTOR * found } else { found }

@@ -1,0 +1,56 @@
+//! Tests that `gameday review` finds the changes that do harm when they are applied to the old version.
+
+use super::{SHOP, edited, review, scratch};
+
+const STORE: &str = "{ apiVersion: apps/v1, kind: StatefulSet, metadata: { name: files }, spec: {
+    selector: { matchLabels: { app: files } },
+    template: { metadata: { labels: { app: files } }, spec: { containers: [{ name: app, image: example/files }] } },
+    volumeClaimTemplates: [{ metadata: { name: data }, spec: { resources: { requests: { storage: 1Gi } } } }] } }";
+
+/// The messages of the configuration errors that the review finds.
+fn mistakes(old: &str, new: &str) -> Vec<String> {
+    let (_, found) = review(&scratch(), old, new, "");
+    found["mistakes"].as_array().unwrap().iter().map(|own| own["message"].as_str().unwrap().to_owned()).collect()
+}
+
+#[track_caller]
+fn assert_found(old: &str, new: &str, part: &str) {
+    let (code, found) = review(&scratch(), old, new, "");
+    let [mistake] = &found["mistakes"].as_array().unwrap()[..] else { panic!("{found:#}") };
+    assert!(code == 4 && mistake["message"].as_str().unwrap().contains(part), "{found:#}");
+    assert!(!mistake["changes"].as_array().unwrap().is_empty());
+}
+
+fn labelled() -> String {
+    edited(SHOP, "{labels: {app: web}}", "{labels: {app: web, tier: front}}")
+}
+
+#[test]
+fn a_changed_immutable_field_is_a_regression() {
+    let new = edited(&labelled(), "{matchLabels: {app: web}}", "{matchLabels: {app: web, tier: front}}");
+    assert_found(SHOP, &new, "Deployment web: `spec.selector` is immutable");
+    assert_found(SHOP, &new.replace("tier: front", "version: v1"), "`spec.selector` is immutable");
+    assert_found(STORE, &edited(STORE, "1Gi", "2Gi"), "`spec.volumeClaimTemplates` is immutable");
+}
+
+#[test]
+fn an_immutable_field_can_be_written_differently_or_belong_to_a_new_object() {
+    let default = edited(STORE, "volumeClaimTemplates", "podManagementPolicy: OrderedReady, volumeClaimTemplates");
+    for new in [default, edited(STORE, "1Gi", "1024Mi"), STORE.replace("files", "blobs").replace("1Gi", "2Gi")] {
+        assert_eq!(mistakes(STORE, &new), [""; 0]);
+    }
+}
+
+#[test]
+fn a_service_selector_must_match_the_pods_that_already_run() {
+    let new = edited(&labelled(), "{selector: {app: web}", "{selector: {app: web, tier: front}");
+    assert_found(SHOP, &new, "no running pod has the labels");
+    assert_eq!(mistakes(&labelled(), &new), [""; 0]);
+}
+
+#[test]
+fn removing_the_replicas_beside_an_autoscaler_scales_to_one_pod() {
+    let without = edited(SHOP, "  replicas: 2\n", "");
+    assert_found(SHOP, &without, "scales it from 2 pods to 1");
+    assert_eq!(mistakes(&edited(SHOP, "  replicas: 2\n", "  replicas: 1\n"), &without), [""; 0]);
+}
