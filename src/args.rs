@@ -222,9 +222,10 @@ pub(crate) struct RunArgs {
     /// Trace one in N requests (with --export trace or otlp)
     #[arg(help_heading = RESULTS, long, value_name = "N", default_value = "100", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) trace_every: u64,
-    /// The start of the run in --export otlp, such as 2026-11-27T09:00:00Z [default: the start of the year 2000]
-    #[arg(help_heading = RESULTS, long, value_name = "TIME", value_parser = unix_nanos)]
-    pub(crate) otlp_start: Option<u64>,
+    /// The start of the run in --export openmetrics, grafana and otlp, such as 2026-11-27T09:00:00Z [default: the start
+    /// of the year 2000]
+    #[arg(help_heading = RESULTS, long, alias = "otlp-start", value_name = "TIME", value_parser = unix_nanos)]
+    pub(crate) export_start: Option<u64>,
     /// Write the checks as JUnit XML to this file
     #[arg(help_heading = CHECKS, long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
@@ -233,7 +234,7 @@ pub(crate) struct RunArgs {
     pub(crate) github_summary: Option<PathBuf>,
     /// Check on three seeds whether your changes fix a built-in outage within its replica budget; writes no results
     #[arg(help_heading = CHECKS, long)]
-    #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "otlp_start", "junit", "github_summary"])]
+    #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "export_start", "junit", "github_summary"])]
     pub(crate) task: bool,
     /// Exit with code 0 even if the run fails
     #[arg(help_heading = CHECKS, long)]

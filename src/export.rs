@@ -25,6 +25,13 @@ const POLL: Duration = Duration::from_millis(50);
 /// The name and content of each of several files.
 pub(crate) type Files = Vec<(String, Vec<u8>)>;
 
+impl Export {
+    /// Whether `--export-start` moves the times in this format.
+    pub(crate) fn has_start(self) -> bool {
+        matches!(self, Export::Openmetrics | Export::Grafana | Export::Otlp)
+    }
+}
+
 /// Writes the `--export` formats to the results folder. Returns the formats that were skipped because of an
 /// interruption.
 pub(crate) fn write(
@@ -40,7 +47,7 @@ pub(crate) fn write(
         let loaded = Arc::clone(loaded);
         let run = Arc::clone(run);
         let trace_every = args.trace_every;
-        let start_ns = args.otlp_start.unwrap_or(reports::openmetrics::EPOCH as u64 * 1_000_000_000);
+        let start_ns = args.export_start.unwrap_or(reports::openmetrics::EPOCH as u64 * 1_000_000_000);
         let work = move || files(export, trace_every, start_ns, &loaded, &run.results, stop);
         match is_wanted.then(|| unless_stopped(stop, work)).flatten().flatten() {
             Some(files) => files?.into_iter().try_for_each(|(name, bytes)| folder.write(&name, bytes))?,
@@ -83,6 +90,7 @@ fn files(
     stop: &AtomicBool,
 ) -> Option<anyhow::Result<Files>> {
     let file = |name: &str, text: String| (name.to_owned(), text.into_bytes());
+    let start_s = start_ns as f64 / 1e9;
     Some(Ok(match export {
         Export::Openmetrics => {
             let counters = observe(scenario, inputs, Count::new(scenario), stop)?.finish(scenario);
@@ -90,7 +98,7 @@ fn files(
             let scraped: Vec<_> =
                 scraped.iter().map(|series| (&*series.metric, &*series.labels, &*series.samples)).collect();
             vec![
-                file("openmetrics.txt", reports::openmetrics::over_time_with(results, &counters, &scraped)),
+                file("openmetrics.txt", reports::openmetrics::over_time_from(start_s, results, &counters, &scraped)),
                 file("metrics.prom", reports::openmetrics::at_end(results, &counters)),
             ]
         }
@@ -104,13 +112,16 @@ fn files(
             vec![file("otlp/traces.jsonl", export.traces()), file("otlp/logs.jsonl", export.logs())]
         }
         Export::Grafana => {
-            vec![file("grafana-dashboard.json", reports::grafana::dashboard(results, scenario.step().as_secs_f64()))]
+            vec![file(
+                "grafana-dashboard.json",
+                reports::grafana::dashboard_from(start_s, results, scenario.step().as_secs_f64()),
+            )]
         }
         Export::AccessLog => {
             let log = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)?.finish();
             vec![file("access.jsonl", reports::access_log::text(&log))]
         }
-        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario).0)],
+        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario, &inputs.extensions).0)],
         #[cfg(feature = "parquet")]
         Export::Parquet => match reports::parquet::files(results) {
             Ok(files) => files.into_iter().map(|(name, bytes)| (format!("parquet/{name}"), bytes)).collect(),

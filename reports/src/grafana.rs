@@ -95,6 +95,11 @@ const SIZE: (usize, usize) = (12, 8);
 /// Returns the dashboard JSON for a run whose samples are `step_s` seconds apart. The default time range covers the
 /// run.
 pub fn dashboard(results: &Results, step_s: f64) -> String {
+    dashboard_from(EPOCH, results, step_s)
+}
+
+/// Returns the same as [`dashboard`], for a run that begins at the Unix time `start_s`.
+pub fn dashboard_from(start_s: f64, results: &Results, step_s: f64) -> String {
     let source = json!({ "type": "prometheus", "uid": "${datasource}" });
     let window = format!("{}s", (4.0 * step_s).ceil());
     let panel = |(index, panel): (usize, &Panel)| {
@@ -112,7 +117,7 @@ pub fn dashboard(results: &Results, step_s: f64) -> String {
     };
     let shown = PANELS.iter().filter(|panel| panel.needs.is_none_or(|name| results.series(name).is_some()));
     let time =
-        |seconds: f64| jiff::Timestamp::from_second((EPOCH + seconds).ceil() as i64).unwrap_or_default().to_string();
+        |seconds: f64| jiff::Timestamp::from_second((start_s + seconds).ceil() as i64).unwrap_or_default().to_string();
     let variable = json!({ "name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus" });
     let dashboard = json!({
         "title": format!("gameday: {}", results.scenario), "tags": ["gameday"], "schemaVersion": 39,

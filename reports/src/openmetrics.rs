@@ -19,7 +19,7 @@ pub const EPOCH: f64 = 946_684_800.0;
 
 /// All samples with their timestamps, in the OpenMetrics format.
 pub fn over_time(results: &Results, counters: &[Counters]) -> String {
-    Page::new(results, counters, true).text + "# EOF\n"
+    Page::new(results, counters, Some(EPOCH)).text + "# EOF\n"
 }
 
 /// A series that simulated monitoring has scraped: its metric, its labels, and the time and value of each sample.
@@ -30,7 +30,12 @@ pub type Scraped<'a> = (&'a str, &'a [(String, String)], &'a [(f64, f64)]);
 ///
 /// Scraped metrics get the type `unknown`, because `scraped` may hold only some of a histogram's series.
 pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
-    let Page { mut text, families, .. } = Page::new(results, counters, true);
+    over_time_from(EPOCH, results, counters, scraped)
+}
+
+/// Writes all samples like [`over_time_with`], for a run that begins at the Unix time `start_s`.
+pub fn over_time_from(start_s: f64, results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
+    let Page { mut text, families, .. } = Page::new(results, counters, Some(start_s));
     let own = text.len();
     // Cache the formatted timestamps, because all series share the same few scrape times.
     let mut timestamps = BTreeMap::new();
@@ -44,7 +49,7 @@ pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scrap
         for (_, labels, samples) in family {
             let labels: Vec<(&str, &str)> = labels.iter().map(|(name, value)| (&**name, &**value)).collect();
             for (t_s, value) in *samples {
-                let timestamp = timestamps.entry(t_s.to_bits()).or_insert_with(|| format!("{:.3}", EPOCH + t_s));
+                let timestamp = timestamps.entry(t_s.to_bits()).or_insert_with(|| format!("{:.3}", start_s + t_s));
                 sample(&mut text, metric, &labels, *value, Some(timestamp.as_str()));
             }
         }
@@ -54,7 +59,7 @@ pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scrap
 
 /// The last samples, in the Prometheus text format.
 pub fn at_end(results: &Results, counters: &[Counters]) -> String {
-    Page::new(results, counters, false).text
+    Page::new(results, counters, None).text
 }
 
 /// The two exported request metrics, each as (kind of entity, noun in the metric's name, HELP text of the counter, HELP
@@ -103,13 +108,13 @@ struct Page {
     text: String,
     /// The names of the metric families in the text.
     families: Vec<String>,
-    /// Whether all samples are written with timestamps, or only the last ones without.
-    timed: bool,
+    /// The Unix time at which the run begins. Without it, only the last samples are written, without timestamps.
+    start_s: Option<f64>,
 }
 
 impl Page {
-    fn new(results: &Results, counters: &[Counters], timed: bool) -> Page {
-        let mut page = Page { text: String::new(), families: Vec::new(), timed };
+    fn new(results: &Results, counters: &[Counters], start_s: Option<f64>) -> Page {
+        let mut page = Page { text: String::new(), families: Vec::new(), start_s };
         for (kind, what, about, about_duration) in STREAMS {
             let of_kind = || counters.iter().filter(|counter| counter.kind == kind);
             // A metric family without samples is left out.
@@ -138,15 +143,15 @@ impl Page {
     fn head(&mut self, name: &str, kind: &str, about: &str) {
         self.families.push(name.to_owned());
         // OpenMetrics names a counter family without `_total`; the Prometheus text format includes it.
-        let ending = if kind == "counter" && !self.timed { "_total" } else { "" };
+        let ending = if kind == "counter" && self.start_s.is_none() { "_total" } else { "" };
         let about = help(about);
         self.text.push_str(&format!("# HELP {name}{ending} {about}\n# TYPE {name}{ending} {kind}\n"));
     }
 
     /// The index and timestamp of each sample to write.
     fn readings(&self, t_s: &[f64]) -> Vec<(usize, Option<String>)> {
-        let first = if self.timed { 0 } else { t_s.len().saturating_sub(1) };
-        let time = |at: usize| self.timed.then(|| format!("{:.3}", EPOCH + t_s[at]));
+        let first = if self.start_s.is_some() { 0 } else { t_s.len().saturating_sub(1) };
+        let time = |at: usize| self.start_s.map(|start_s| format!("{:.3}", start_s + t_s[at]));
         (first..t_s.len()).map(|at| (at, time(at))).collect()
     }
 

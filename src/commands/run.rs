@@ -38,8 +38,8 @@ pub(super) const REPLICATION_GROWTH: u32 = 4;
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
     anyhow::ensure!(
-        args.otlp_start.is_none() || args.export.contains(&crate::args::Export::Otlp),
-        "--otlp-start needs --export otlp"
+        args.export_start.is_none() || args.export.iter().any(|export| export.has_start()),
+        "--export-start needs --export openmetrics, grafana or otlp"
     );
     anyhow::ensure!(args.cap.is_none() || args.reps == Some(Repetitions::Auto), "--cap needs --reps auto");
     let mut loaded = match load(&args.file, &args.all_overrides()) {
@@ -117,7 +117,10 @@ fn conclude(
         console.note("the triggers are inferred, because the runs that would confirm them did not complete");
     }
     if args.export.contains(&crate::args::Export::ChaosMesh) {
-        export::chaos_mesh::manifest(&loaded.scenario).1.iter().for_each(|gap| console.warning(gap));
+        export::chaos_mesh::manifest(&loaded.scenario, &loaded.inputs.extensions)
+            .1
+            .iter()
+            .for_each(|gap| console.warning(gap));
     }
     if !written.skipped.is_empty() {
         console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));

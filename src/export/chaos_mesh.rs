@@ -5,6 +5,9 @@
 //!
 //! Source: Chaos Mesh 2.8, `api/v1alpha1`.
 
+use std::collections::BTreeSet;
+
+use language::extensions::Extensions;
 use language::schema::{Fault, Scenario, Target};
 use models::chaos::{Disruption, Schedule};
 use serde_json::{Value, json};
@@ -16,7 +19,7 @@ const VERSION: &str = "chaos-mesh.org/v1alpha1";
 type Experiment = (&'static str, Value);
 
 /// Returns the Chaos Mesh manifest, and a sentence about each part of the scenario that could not be exported.
-pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
+pub(crate) fn manifest(scenario: &Scenario, extensions: &Extensions) -> (String, Vec<String>) {
     let mut steps = Vec::new();
     let mut gaps = Vec::new();
     for fault in &scenario.faults {
@@ -25,7 +28,7 @@ pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
             Schedule::Times(times) => Ok(times.0.clone()),
             _ => Err("only faults at fixed times are exported"),
         };
-        match times.and_then(|times| Ok((times, experiment(scenario, fault)?))) {
+        match times.and_then(|times| Ok((times, experiment(scenario, extensions, fault)?))) {
             Ok((times, own)) => {
                 steps.extend(times.into_iter().map(|at| (at, length(scenario, fault, at), own.clone())))
             }
@@ -37,7 +40,6 @@ pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
     gaps.extend(steps.is_empty().then(|| "the scenario has no fault that Chaos Mesh can inject".to_owned()));
     let mut text = "# Check the namespaces and the labels, and apply this in staging.\n".to_owned();
     text.extend(gaps.iter().map(|gap| format!("# {}\n", gap.replace(char::is_control, " "))));
-    let object = |kind: &str, spec: Value| json!({ "apiVersion": VERSION, "kind": kind, "metadata": { "name": "gameday" }, "spec": spec });
     match &mut steps[..] {
         [] => {}
         [(_, lasts, (kind, spec))] => {
@@ -47,6 +49,12 @@ pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
         _ => yaml(&object("Workflow", workflow(steps)), "", &mut text),
     }
     (text, gaps)
+}
+
+/// The name depends on the `spec`, because Chaos Mesh refuses to update that of an existing object.
+fn object(kind: &str, spec: Value) -> Value {
+    let hash = spec.to_string().bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
+    json!({ "apiVersion": VERSION, "kind": kind, "metadata": { "name": format!("gameday-{hash:08x}") }, "spec": spec })
 }
 
 /// Returns the duration of `fault` when it is injected at time `at`, or `None` if it is instantaneous.
@@ -75,21 +83,26 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
     json!({ "entry": "entry", "templates": templates })
 }
 
-fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
+fn experiment(scenario: &Scenario, extensions: &Extensions, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
     // A network fault without a target affects all traffic from its source. Export it as an experiment that selects the
     // source's pods and leaves the other end of the connection unspecified.
     let is_outgoing = *target == Target::default() && from.service.is_some();
     let (target, from) = if is_outgoing { (from, target) } else { (target, from) };
     let is_partition = matches!(what, Disruption::Partition(_));
+    let with = |kind, more: Value| Ok((kind, merged(selection(scenario, extensions, target)?, more)));
+    if matches!(what, Disruption::LoseZone(_) | Disruption::LoseNodes(_)) {
+        return with("PodChaos", json!({ "action": "pod-failure" }));
+    } else if matches!(what, Disruption::Drain(_)) {
+        return Err("use `kubectl drain`, which respects disruption budgets");
+    }
     let service = target.service.as_ref().map(|name| &scenario.services[name]).ok_or("its target is not a service")?;
-    let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     let network = |is_both_ways: bool, more: Value| {
         let route = match &from.service {
             // Apply the fault to the responses that travel from the target to the caller. Chaos Mesh cannot match the
             // requests, because they leave the caller addressed to the Service's IP instead of a pod's.
             Some(_) => {
-                json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
+                json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, extensions, from)? })
             }
             None if *from != Target::default() => return Err("its source is not a service"),
             None if is_both_ways && is_partition => json!({ "direction": "both" }),
@@ -118,8 +131,18 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
             network(own.both_ways, json!({ "action": "delay", "delay": { "latency": latency } }))
         }
         Disruption::Loss(own) => {
-            let percent = ((own.share.fraction() * 1e8).round() / 1e6).to_string();
-            network(own.both_ways, json!({ "action": "loss", "loss": { "loss": percent } }))
+            network(own.both_ways, json!({ "action": "loss", "loss": { "loss": percent(own.share.fraction()) } }))
+        }
+        // netem delays every packet, except the share that it reorders.
+        Disruption::Reordering(own) => {
+            let reorder = json!({ "reorder": percent(1.0 - own.share.fraction()), "gap": 1 });
+            network(
+                own.both_ways,
+                json!({ "action": "delay", "delay": { "latency": duration(own.gap), "reorder": reorder } }),
+            )
+        }
+        Disruption::Duplication(_) => {
+            Err("Chaos Mesh duplicates packets, which TCP discards, so no request runs twice")
         }
         Disruption::Bandwidth(own) => {
             let [limit, buffer] = [own.buffer, own.message].map(|size| size.count().min(u32::MAX.into()));
@@ -135,33 +158,51 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
             "StressChaos",
             json!({ "stressors": { "memory": { "workers": 1, "size": format!("{}B", own.0.count()) } } }),
         ),
-        Disruption::Pause(_) | Disruption::LoseNodes(_) => with("PodChaos", json!({ "action": "pod-failure" })),
-        Disruption::Drain(_) => Err("use `kubectl drain`, which respects disruption budgets"),
-        _ => Err("Chaos Mesh has no pod, network or stress experiment for it"),
+        Disruption::Pause(_) => with("PodChaos", json!({ "action": "pod-failure" })),
+        _ => Err("only pod, network and stress experiments are written"),
     }
 }
 
-/// The `selector` and the `mode` for the pods of a service.
-fn selection(scenario: &Scenario, target: &Target) -> Result<Value, &'static str> {
-    let name = target.service.as_ref().ok_or("its target is not a service")?;
+/// The `selector` and the `mode` for the pods of a service, or for all pods in a zone or on a node.
+fn selection(scenario: &Scenario, extensions: &Extensions, target: &Target) -> Result<Value, &'static str> {
+    let nodes = extensions.named_nodes(scenario);
+    let node = nodes.iter().find(|node| Some(node.number) == target.node);
     if target.version.is_some()
         || target.pool.is_some()
-        || target.node.is_some()
+        || target.node.is_some() && node.is_none()
         || target.region.is_some() && target.zone.is_none()
     {
-        return Err("it selects pods by their version, region or node");
+        return Err("it selects pods by their version, region, pool or the number of their node");
     }
-    let metadata = scenario.services[name].metadata.clone().unwrap_or_default();
-    let labels = if metadata.labels.is_empty() {
-        json!({ "app": metadata.name.as_ref().unwrap_or(name) })
+    let mut selector = json!({});
+    if let Some(name) = &target.service {
+        let metadata = scenario.services[name].metadata.clone().unwrap_or_default();
+        let labels = match metadata.labels.is_empty() {
+            true => json!({ "app": metadata.name.as_ref().unwrap_or(name) }),
+            false => json!(metadata.labels),
+        };
+        selector["labelSelectors"] = merged(labels, json!(target.labels));
+        metadata.namespace.iter().for_each(|namespace| selector["namespaces"] = json!([namespace]));
+    } else if (target.zone.is_some() || node.is_some())
+        && target.labels.is_empty()
+        && target.count.is_none()
+        && target.percent.is_none()
+    {
+        // Without namespaces, Chaos Mesh selects only pods in the namespace of the experiment.
+        let namespaces = scenario.services.values().filter_map(|own| own.metadata.as_ref()?.namespace.as_ref());
+        let namespaces = BTreeSet::from_iter(namespaces);
+        if !namespaces.is_empty() {
+            selector["namespaces"] = json!(namespaces);
+        }
     } else {
-        json!(metadata.labels)
-    };
-    let mut selector = json!({ "labelSelectors": merged(labels, json!(target.labels)) });
-    metadata.namespace.iter().for_each(|namespace| selector["namespaces"] = json!([namespace]));
-    target.zone.iter().for_each(|zone| {
-        selector["nodeSelectors"] = json!({ "topology.kubernetes.io/zone": format!("NAME-OF-ZONE-{zone}") })
-    });
+        return Err("its target is not a service, one zone or a named node");
+    }
+    node.iter().for_each(|node| selector["nodes"] = json!([node.name]));
+    if let Some(zone) = target.zone {
+        let region = target.region.as_ref().or(scenario.regions.keys().next());
+        let name = extensions.zone_name(region.map_or("", String::as_str), zone.into());
+        selector["nodeSelectors"] = json!({ "topology.kubernetes.io/zone": name });
+    }
     let mode = match (target.pod.map(|_| 1).or(target.count), target.percent) {
         (Some(1), _) => json!({ "mode": "one" }),
         (Some(count), _) => json!({ "mode": "fixed", "value": count.to_string() }),
@@ -171,6 +212,10 @@ fn selection(scenario: &Scenario, target: &Target) -> Result<Value, &'static str
         (None, None) => json!({ "mode": "all" }),
     };
     Ok(merged(mode, json!({ "selector": selector })))
+}
+
+fn percent(fraction: f64) -> String {
+    ((fraction * 1e8).round() / 1e6).to_string()
 }
 
 fn merged(mut object: Value, more: Value) -> Value {

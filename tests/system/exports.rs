@@ -80,3 +80,16 @@ fn the_dashboard_queries_only_exported_series() {
         }
     }
 }
+
+#[test]
+fn export_start_moves_the_metrics_and_the_dashboard() {
+    let scratch = Scratch::new("export-start", "shop.ron", SHOP);
+    scratch.expect(
+        0,
+        "run shop.ron --export openmetrics,grafana --export-start 2026-11-27T09:00:00Z --no-report --out out",
+    );
+    let metrics = scratch.read("out/openmetrics.txt");
+    let mut times = metrics.lines().filter(|line| !line.starts_with('#')).map(|line| line.rsplit(' ').next().unwrap());
+    assert!(metrics.contains(" 1795770000.000\n") && times.all(|time| time.starts_with("179577")));
+    assert!(scratch.read("out/grafana-dashboard.json").contains("2026-11-27T09:00:00Z"));
+}
