@@ -22,6 +22,7 @@ mod fuzzing;
 mod importing;
 mod large_studies;
 mod limits;
+mod live_cluster;
 #[cfg(feature = "mcp")]
 mod mcp;
 mod prometheus_series;

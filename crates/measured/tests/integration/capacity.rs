@@ -123,18 +123,21 @@ fn lock_inferred_from_waits_inside_spans_limits_throughput() {
 #[test]
 fn a_lock_that_cpu_usage_nearly_explains_is_an_unknown() {
     let mut mutex = Servers(vec![0.0]);
-    let recording = traces(6, 100, |trace, start| {
+    let recording = traces(14, 100, |trace, start| {
         let (_, end) = mutex.serve(start, trace.about(50.0));
         trace.add(database("SELECT", "db", start, end));
         trace.root(start, end);
     });
     let base = r#"Scenario(name: "shop", duration: "1min", services: {
+  "front": (workers: None, endpoints: {
+    "get": [Work("2ms"), Call(to: "db")], // guess
+  }),
   "db": (workers: None, cores: 1, endpoints: {
     "query": [Work("2ms")], // guess
   }),
 }, workloads: {})"#;
-    // The lock is held 30% of the time, and the core is 22% busy.
-    let cpu = reply(&[counter("container_cpu_usage_seconds_total", "container=db", 0.22)]);
+    // The lock is held 70% of the time, and the core is 55% busy.
+    let cpu = reply(&[counter("container_cpu_usage_seconds_total", "container=db", 0.55)]);
     let calibrated = calibrate(base, &[&recording, &cpu]);
     let text = calibrated.text();
     assert!(

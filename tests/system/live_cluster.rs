@@ -1,0 +1,178 @@
+//! Tests the operations on a cluster with an initial state. `tests/reality/cluster` compares them with a real one.
+
+use crate::support::scratch::Scratch;
+
+const CLUSTER: &str = r#"Scenario(
+    name: "cluster", duration: "10min",
+    regions: { "east": (zones: 3, zone_names: ["a", "b", "c"]) },
+    nodes: { "workers": (count: 3, cpu: "4", memory: "16GiB", names: ["n1", "n2", "n3"]) },
+    services: {
+        "web": (
+            replicas: 3,
+            pod: (cpu: "1", startup: "10s", termination: (pre_stop: "5s")),
+            probes: (readiness: (period: "2s")),
+            budget: MaxUnavailable(1),
+            endpoints: { "get": [Work("2ms")] },
+            running: [(node: "n1"), (node: "n2"), (node: "n3")],
+        ),
+        "agent": (replicas: 3, owner: DaemonSet, pod: (cpu: "100m", tolerations: [()]), endpoints: { "get": [Work("1ms")] }),
+    },
+    workloads: { "users": (to: "web", rate: "5/s") },
+    expect: [(slo: "users", good: "99%", within: "1s")],
+)"#;
+const DRAIN: &str = r#"faults=[(what: Drain, target: (node: "n1"), when: At("10s"))]"#;
+const RELEASE: &str = r#"releases=[(service: "web", when: At("10s"), version: (name: "v2"))]"#;
+const TOGETHER: &str = r#"services.web.running=[(node: "n1"), (node: "n1"), (node: "n1")]"#;
+
+fn scratch() -> Scratch {
+    Scratch::new(&std::thread::current().name().unwrap_or("cluster").replace(':', "-"), "c.ron", CLUSTER)
+}
+
+/// Runs `command` with `overrides`, asserts its exit code, and returns its output on one line.
+#[track_caller]
+fn expect(scratch: &Scratch, code: i32, command: &str, overrides: &[&str]) -> String {
+    let sets = overrides.iter().flat_map(|own| ["--set", own]);
+    let (actual, output) = scratch.code_and_output(&command.split(' ').chain(sets).collect::<Vec<_>>());
+    assert_eq!(actual, code, "{output}");
+    output.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn run(scratch: &Scratch, code: i32, overrides: &[&str]) -> String {
+    expect(scratch, code, "run c.ron --no-report --fail-on-inconclusive --out out", overrides)
+}
+
+/// The nodes on which `service` has pods at the end of the last run.
+fn nodes_of(scratch: &Scratch, service: &str) -> Vec<String> {
+    let table = scratch.read("out/placement.csv");
+    let rows = table.lines().map(|line| line.split(',').collect::<Vec<_>>());
+    rows.filter(|row| row[1] == service && row[3] != "0").map(|row| row[0].to_owned()).collect()
+}
+
+#[test]
+fn a_drain_moves_the_pods_of_its_node_and_leaves_a_daemon_set() {
+    let scratch = scratch();
+    run(&scratch, 0, &[DRAIN]);
+    assert_eq!(nodes_of(&scratch, "web"), ["n2", "n3"]);
+    assert_eq!(nodes_of(&scratch, "agent"), ["n1", "n2", "n3"]);
+    run(&scratch, 0, &[DRAIN, r#"nodes.workers.cordoned=["n2"]"#, TOGETHER]);
+    assert_eq!(nodes_of(&scratch, "web"), ["n3"]);
+}
+
+#[test]
+fn the_initial_placement_decides_which_zone_a_service_can_lose() {
+    let scratch = scratch();
+    let lose = |zone: &str| format!(r#"faults=[(what: LoseZone, target: (zone: "{zone}"), when: At("10s"))]"#);
+    assert!(run(&scratch, 99, &[TOGETHER, &lose("a")]).contains("LoseZone a"));
+    run(&scratch, 0, &[TOGETHER, &lose("b")]);
+    assert!(run(&scratch, 3, &[&lose("d")]).contains(r#"unknown zone "d""#));
+}
+
+#[test]
+fn a_taint_evicts_pods_despite_their_budget_unless_they_tolerate_it() {
+    let scratch = scratch();
+    let taint = DRAIN.replace("Drain", r#"Drain(taint: (key: "repair", effect: NoExecute))"#);
+    let strict = "services.web.budget=MaxUnavailable(0)";
+    run(&scratch, 0, &[&taint, strict]);
+    assert_eq!(nodes_of(&scratch, "web"), ["n2", "n3"]);
+    for (stays_for, is_evicted) in [("1h", false), ("6min", true)] {
+        let toleration =
+            format!(r#"services.web.pod.tolerations=[(key: "repair", effect: NoExecute, stays_for: "{stays_for}")]"#);
+        assert_eq!(run(&scratch, 0, &[&taint, &toleration]).contains("1 of 1 pod replaced"), is_evicted);
+    }
+}
+
+#[test]
+fn an_upgrade_replaces_all_nodes_unless_a_budget_blocks_it() {
+    let scratch = scratch();
+    let upgrade = r#"faults=[(what: Drain(replace: (surge: 1)), when: At("10s"))]"#;
+    run(&scratch, 0, &[upgrade, "duration=30min"]);
+    let nodes = nodes_of(&scratch, "agent");
+    assert!(nodes.len() == 3 && nodes.iter().all(|node| !CLUSTER.contains(&format!("{node:?}"))), "{nodes:?}");
+    let blocked = run(&scratch, 99, &[upgrade, "duration=30min", "services.web.budget=MaxUnavailable(0)"]);
+    assert!(blocked.contains("blocked by pods of web"), "{blocked}");
+    run(&scratch, 99, &[upgrade, "duration=40s"]);
+}
+
+#[test]
+fn a_version_with_larger_requests_is_blocked_by_the_nodes() {
+    let scratch = scratch();
+    let with =
+        |cpu: &str| RELEASE.replace(r#""v2""#, &format!(r#""v2", pod: (cpu: "{cpu}", termination: (pre_stop: "5s"))"#));
+    assert!(run(&scratch, 0, &[&with("2")]).contains("web v2: promoted"));
+    assert!(run(&scratch, 99, &[&with("3")]).contains("blocked rollout of web v2"));
+}
+
+#[test]
+fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
+    let scratch = scratch();
+    let quota = r#"quotas={ "team": (services: ["web"], cpu: "3") }"#;
+    assert!(run(&scratch, 99, &[RELEASE, quota]).contains("a ResourceQuota has no room for more pods of web"));
+    assert!(expect(&scratch, 0, "advise c.ron", &[RELEASE, quota]).contains("double the quota team"));
+}
+
+#[test]
+fn advise_finds_the_fixes_for_scheduling_rules_that_block_a_rollout_or_a_drain() {
+    let scratch = scratch();
+    let apart = r#"services.web.pod.apart=[(labels: { "app": "web" }, on: Node)]"#;
+    assert!(expect(&scratch, 0, "advise c.ron", &[RELEASE, apart]).contains("only the pods of the same version apart"));
+    let spread = "services.web.pod.spread=[(over: Zone)]";
+    let drain = r#"faults=[(what: Drain, target: (node: "n1"), when: At("10s")), (what: Drain, target: (node: "n2"), when: At("1min"))]"#;
+    assert!(expect(&scratch, 0, "advise c.ron", &[drain, spread]).contains("leave cordoned and lost nodes out"));
+}
+
+#[test]
+fn review_runs_its_drills_on_a_cluster_with_a_rollout_under_way() {
+    let scratch = scratch();
+    let old = CLUSTER
+        .replace(r#"(node: "n3")"#, r#"(node: "n3", version: "v2")"#)
+        .replace("    expect:", r#"    releases: [(service: "web", when: At("0s"), version: (name: "v2"))], expect:"#);
+    scratch.write("old.ron", &old);
+    scratch.write("new.ron", &old.replace(r#"probes: (readiness: (period: "2s")),"#, ""));
+    assert!(!expect(&scratch, 4, "review old.ron new.ron", &[]).contains("could not be run"));
+}
+
+#[test]
+fn the_chaos_mesh_export_names_the_lost_zone_and_node() {
+    let scratch = scratch();
+    let mut names = Vec::new();
+    for (fault, line) in [
+        (r#"LoseZone, target: (zone: "b")"#, r#""topology.kubernetes.io/zone": "b""#),
+        (r#"LoseNodes, target: (node: "n3")"#, r#"nodes: ["n3"]"#),
+        (r#"Reordering(share: "10%", gap: "5ms"), target: (service: "web")"#, r#"reorder: "90""#),
+    ] {
+        let faults = format!(r#"faults=[(what: {fault}, when: At("10s"))]"#);
+        expect(&scratch, 0, "run c.ron --no-report --no-fail --export chaos-mesh --out out", &[&faults]);
+        let manifest = scratch.read("out/chaos-mesh.yaml");
+        assert!(manifest.contains(line), "{manifest}");
+        let name = manifest.lines().find(|line| line.contains("gameday-")).unwrap().to_owned();
+        assert!(!names.contains(&name), "{name}");
+        names.push(name);
+    }
+}
+
+#[test]
+fn a_node_that_was_cordoned_before_the_run_stays_so_after_its_drain() {
+    let scratch = scratch();
+    let faults = DRAIN.replace("=[", r#"=[(what: Drain, target: (node: "n3"), when: At("1s"), lasts: "5s"), "#);
+    run(&scratch, 0, &[&faults, TOGETHER, r#"nodes.workers.cordoned=["n3"]"#]);
+    assert_eq!(nodes_of(&scratch, "web"), ["n2"]);
+}
+
+#[test]
+fn the_only_pod_of_a_service_is_replaced_if_its_node_is_down() {
+    let scratch = scratch();
+    let running = r#"services.web.running=[(node: "n1", condition: Unready)]"#;
+    let output = run(&scratch, 99, &[running, "services.web.replicas=1", r#"nodes.workers.down=["n1"]"#]);
+    assert!(output.contains("1 of 1 pod replaced"), "{output}");
+}
+
+#[test]
+fn the_loss_of_a_service_that_nothing_calls_is_inconclusive() {
+    let scratch = scratch();
+    let dns = r#"services.dns=(pod: (cpu: "100m", nodes: (selector: { "kubernetes.io/hostname": "n1" })),
+        endpoints: { "get": [Work("1ms")] }, running: [(node: "n1")])"#;
+    let output = run(&scratch, 99, &[DRAIN, dns]);
+    assert!(output.contains("INCONCLUSIVE dns ends the run with 0 of its 1 pods ready"), "{output}");
+    run(&scratch, 0, &[&DRAIN.replace("n1", "n2"), dns]);
+}
