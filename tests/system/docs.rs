@@ -233,6 +233,7 @@ guides! {
     unknowns: "unknowns",
     fault_search: "fault-search",
     import: "import",
+    live_cluster: "live-cluster",
     llm_serving: "llm-serving",
     outages: "outages",
     play: "play",
