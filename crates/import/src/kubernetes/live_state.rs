@@ -185,7 +185,7 @@ impl<'a> Dump<'a> {
         let has_ready = [false, true]
             .map(|side| pods.iter().any(|pod| is_previous(pod) == side && is_ready(pod.node) == Some(true)));
         for pod in pods {
-            // The pods of a StatefulSet are listed by ordinal, so a missing one is scheduled anew.
+            // The pods of a StatefulSet are listed by ordinal, so the scheduler places a missing one.
             let ordinal = pod.own_name().rsplit_once('-').and_then(|(_, ordinal)| ordinal.parse().ok());
             if let Some(ordinal) =
                 ordinal.filter(|own| workload.stateful.is_some() && *own < workload.replicas as usize)
