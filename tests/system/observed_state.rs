@@ -402,7 +402,8 @@ fn the_cluster_autoscaler_removes_a_node_if_the_budget_allows_the_eviction() {
 #[test]
 fn a_mesh_proxy_that_keeps_a_job_from_finishing_is_not_a_pass() {
     let job = "{ apiVersion: batch/v1, kind: CronJob, metadata: { name: sync }, spec: { schedule: '* * * * *', jobTemplate: { spec: {
-        template: { spec: { containers: [{ name: sync, image: sync }, { name: istio-proxy, image: istio/proxyv2 }] } } } } } }";
+        template: { spec: { restartPolicy: Never,
+            containers: [{ name: sync, image: sync }, { name: istio-proxy, image: istio/proxyv2 }] } } } } } }";
     let scratch = Scratch::new("job-sidecar", "job.yaml", job);
     scratch.expect(0, "import job.yaml --out job.ron");
     let output = scratch.expect(99, "run job.ron --no-report --fail-on-inconclusive");

@@ -71,3 +71,20 @@ fn a_stricter_budget_is_found_although_the_service_is_on_every_node() {
     let (code, found) = review(&scratch(), &old, &edited(&old, "maxUnavailable: 1", "maxUnavailable: 0"), "");
     assert!(code == 4 && found.to_string().contains("drain of one node"), "{found:#}");
 }
+
+#[test]
+fn a_job_that_kubernetes_rejects_is_a_regression_and_its_repair_passes() {
+    let job = "{ apiVersion: batch/v1, kind: CronJob, metadata: { name: nightly }, spec: { schedule: '0 3 * * *',
+    jobTemplate: { spec: { template: { spec: { restartPolicy: Never, containers: [{ name: job, image: job }] } } } } } }";
+    let with_shop = |job: &str| format!("{SHOP}---\n{job}");
+    let mounting = edited(job, "image: job", "image: job, volumeMounts: [{ name: media, mountPath: /media }]");
+    for (new, part) in [
+        (mounting.clone(), "no volume of this name"),
+        (edited(job, "restartPolicy: Never,", ""), "`restartPolicy` must be"),
+        (edited(job, "0 3 * * *", "0 0 3 * * *"), "five fields"),
+        (edited(job, "nightly", &"n".repeat(53)), "at most 52 characters"),
+    ] {
+        assert!(mistakes(&with_shop(job), &with_shop(&new)).concat().contains(part), "{part}");
+    }
+    assert_eq!(review(&scratch(), &with_shop(&mounting), &with_shop(job), "").1["verdict"], "no_regression");
+}

@@ -5,6 +5,7 @@
 //! calls or the roles of workloads are kept in [`Pending`] until those are inferred.
 
 mod authorization;
+mod cron_schedules;
 mod missing_references;
 mod mutual_tls;
 mod network_policy;
@@ -24,7 +25,7 @@ mod volume_claims;
 use std::collections::BTreeMap;
 
 pub(super) use self::routes::check_backends;
-use super::{Object, State, WORKLOADS, is_among, live_state};
+use super::{JOBS, Object, State, WORKLOADS, is_among, live_state};
 use crate::Reading;
 use crate::field_accounting::Omission;
 use crate::system::System;
@@ -92,6 +93,11 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
                 let volumes = storage::local_volumes(object, template.key("spec"), reading);
                 pending.local_volumes.extend(volumes.map(|volumes| (workload.name.clone(), volumes)));
             }
+        }
+        // A rejected Job fails the whole apply or upgrade, whether it is simulated or not.
+        if let Some(template) = object.template().filter(|_| JOBS.iter().any(|kinds| is_among(object, kinds))) {
+            validation::workload(object, template, &mut found);
+            validation::job(object, template, &mut found);
         }
         if object.group() == "apps" && object.template().is_none() && positions.contains_key(&object.node.location) {
             found.reject(object.node, "it must have a `spec.template`");

@@ -1,13 +1,13 @@
 //! Checks for the common mistakes that make the API server reject a workload or a Service.
 //!
-//! Source: Kubernetes 1.34, `pkg/apis/core/validation` and `pkg/apis/apps/validation`. A value that is out of range is
-//! not checked here, but by the code that reads its field.
+//! Source: Kubernetes 1.34, the `validation` packages of `pkg/apis/core`, `apps` and `batch`. A value that is out of
+//! range is not checked here, but by the code that reads its field.
 
 use std::collections::BTreeSet;
 
 use super::super::selectors::{equal, labels, selector};
 use super::ports::PROBES;
-use super::{Findings, Object, containers, is_placeholder, items};
+use super::{Findings, Object, containers, cron_schedules, is_placeholder, items};
 use crate::units::{quantity, seconds};
 use crate::yaml::Node;
 
@@ -17,6 +17,8 @@ const MEMORY_BYTES_MIN: f64 = 6.0 * 1024.0 * 1024.0;
 const LIKELY_MILLICORES: std::ops::RangeInclusive<u16> = 100..=1_000;
 /// A CPU count is suspected of lacking the `m` suffix only if it is a multiple of this.
 const ROUND_MILLICORES: u16 = 50;
+/// The controller appends 11 characters to the name of a CronJob, and that of a Job has at most 63.
+const CRON_JOB_NAME_MAX: usize = 52;
 
 impl Findings {
     pub(super) fn reject(&mut self, node: &Node, reason: &str) {
@@ -116,6 +118,20 @@ pub(super) fn workload(object: &Object<'_>, template: &Node, found: &mut Finding
                 found.add(mount, "the pod has no volume of this name, so Kubernetes creates no pod");
             }
         }
+    }
+}
+
+/// Checks the rules of a Job or a CronJob that other workloads do not have.
+pub(super) fn job(object: &Object<'_>, template: &Node, found: &mut Findings) {
+    match template.at("spec.restartPolicy").peek() {
+        Some(policy) if ["Never", "OnFailure"].contains(&policy) || is_placeholder(policy) => {}
+        _ => found.reject(template.key("spec"), "`restartPolicy` must be Never or OnFailure"),
+    }
+    let is_cron_job = object.kind() == "CronJob";
+    found.name(object.node.at("metadata.name"), if is_cron_job { CRON_JOB_NAME_MAX } else { 63 }, ".");
+    let schedule = object.node.at("spec.schedule").peek().unwrap_or_default();
+    if let Some(fault) = cron_schedules::fault(schedule).filter(|_| is_cron_job && !is_placeholder(schedule)) {
+        found.reject(object.node.key("spec"), fault);
     }
 }
 
