@@ -10,7 +10,7 @@ use super::field_values::{choice, count, from, only, unmodelled};
 use super::selectors::{expressions, selector};
 use super::{Object, labels};
 use crate::Reading;
-use crate::system::{Neighbours, Placement, Requirement, Resources, Scope, Spread, Toleration};
+use crate::system::{Neighbours, Operator, Placement, Requirement, Resources, Scope, Spread, Toleration};
 use crate::units::quantity;
 use crate::value_origin::{Origin, Sourced};
 use crate::yaml::{Node, ParseError};
@@ -129,7 +129,14 @@ pub(super) fn read(pod: &Node, reading: &Reading<'_>) -> Result<Placement, Parse
     }
     let affinity = pod.at("affinity.nodeAffinity");
     for node in affinity.key(REQUIRED).key("nodeSelectorTerms").items()? {
-        let term = term(node)?;
+        let mut term = term(node)?;
+        // Every node has a host name. One term that asks for no more allows all nodes.
+        let asks_for_name = term.extract_if(.., |own| own.key == HOST && own.operator == Operator::Exists).count() > 0;
+        if asks_for_name && term.is_empty() {
+            affinity.key(REQUIRED).accept();
+            placement.required.clear();
+            break;
+        }
         placement.required.extend((!term.is_empty()).then(|| node.sourced(term)));
     }
     for node in affinity.key(PREFERRED).items()? {

@@ -4,7 +4,9 @@
 use super::super::placement::{HOST, HOSTNAME, REGION, ZONE};
 use super::Machine;
 use super::places::STATED_ZONE;
-use crate::system::{Neighbours, Places, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero};
+use crate::system::{
+    Neighbours, Operator, Places, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero,
+};
 use crate::value_origin::Sourced;
 
 /// Whether a second pod of `workload` may be unable to mount its volume.
@@ -16,8 +18,8 @@ fn is_exclusive(workload: &Workload) -> bool {
     // scheduler places them where the volume is.
     let is_on_one_node = volume.reach == Reach::Node
         || placement.terms().iter().all(|term| {
-            term.iter()
-                .any(|requirement| [HOST, HOSTNAME].contains(&&*requirement.key) && requirement.values.len() == 1)
+            let mut hosts = term.iter().filter(|own| [HOST, HOSTNAME].contains(&&*own.key));
+            hosts.any(|own| own.operator == Operator::In && own.values.len() == 1)
         })
         || rules.any(|rule| !rule.is_apart && rule.on == Scope::Node && rule.weight.is_none());
     volume.sharing == Sharing::OnePod || (volume.sharing == Sharing::OneNode && !is_on_one_node)
