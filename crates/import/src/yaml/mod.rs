@@ -251,7 +251,8 @@ impl Node {
     /// Parses the node as a duration setting in seconds, capped at 10 years.
     pub(crate) fn seconds_setting(&self) -> Result<Option<Sourced<f64>>, ParseError> {
         let setting = self.setting("a duration, such as 30 or 1m30s", crate::units::seconds)?;
-        if setting.as_ref().is_some_and(|setting| setting.value > SECONDS_MAX) {
+        // Kubernetes itself writes the largest `int32` for "never".
+        if setting.as_ref().is_some_and(|own| own.value > SECONDS_MAX && own.value != f64::from(i32::MAX)) {
             self.omit("it is imported as 10 years");
         }
         Ok(setting.map(|setting| setting.map(|seconds| seconds.min(SECONDS_MAX))))

@@ -30,10 +30,23 @@ pub(crate) fn repeated_key(text: &str) -> Option<ParseError> {
 
 fn parse(file: &str, text: &str) -> Result<(Vec<Node>, Option<ParseError>), ParseError> {
     let text = text.trim_start_matches('\u{feff}');
-    parse_as_given(file, text).or_else(|error| match quote_variables(text) {
-        Cow::Owned(quoted) => parse_as_given(file, &quoted),
-        Cow::Borrowed(_) => Err(error),
+    parse_as_given(file, text).or_else(|error| match indent_block_indicators(&quote_variables(text)) {
+        repaired if repaired != text => parse_as_given(file, &repaired),
+        _ => Err(error),
     })
+}
+
+/// Indents each `|` or `>` that stands alone, directly below the start of its key. YAML 1.2 requires that, but the parser of
+/// kubectl, Helm and Kustomize does not.
+fn indent_block_indicators(text: &str) -> String {
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let repair = |(above, line): (&str, &str)| {
+        let is_indicator = ["|", "|-", "|+", ">", ">-", ">+"].contains(&line.trim());
+        let is_level = indent(line) == indent(above) && above.trim_end().ends_with([':', '-']);
+        if is_indicator && is_level { format!(" {line}") } else { line.to_owned() }
+    };
+    let lines = text.split_inclusive('\n');
+    std::iter::once("").chain(lines.clone()).zip(lines).map(repair).collect()
 }
 
 fn parse_as_given(file: &str, text: &str) -> Result<(Vec<Node>, Option<ParseError>), ParseError> {
