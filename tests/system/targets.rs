@@ -407,7 +407,7 @@ fn a_chart_is_rendered_without_the_secrets_of_its_pipeline() {
     assert!(assert_scaled_down(&scratch, "")["notes"].to_string().contains("placeholders stand in"));
     scratch.commit();
     scratch.replace("charts/web/templates/secret.yaml", "data:\n", "data:\n  new: {{ .Values.new | b64enc }}\n");
-    assert_inconclusive(&scratch, "the secret values");
+    assert_inconclusive(&scratch, "needs from a pipeline");
 }
 
 #[test]
@@ -480,4 +480,69 @@ fn a_webhook_that_starts_to_fail_closed_is_not_a_pass() {
     let scratch = Scratch::repository(&[("web.yaml", &(web(3) + webhook))]);
     scratch.replace("web.yaml", "Ignore", "Fail");
     assert_inconclusive(&scratch, "not modelled");
+}
+
+#[test]
+fn the_values_of_an_environment_are_found_beside_the_workflows_and_without_defaults() {
+    let files = [(".github/environments/values.prod.yaml", "replicas: 3\n"), (".github/kind.yaml", &web(1))];
+    let Some(scratch) = with_chart(&files) else { return };
+    std::fs::remove_file(scratch.0.join("charts/web/values.yaml")).unwrap();
+    scratch.commit();
+    assert_eq!(names(&scratch), ["production/web"]);
+    scratch.replace(files[0].0, "3", "1");
+    assert_scaled_down(&scratch, "");
+}
+
+#[test]
+fn a_pipeline_supplies_the_values_that_a_chart_lacks_and_overrides_none() {
+    let needs = "{{ if not .Values.allowed }}{{ fail \"not allowed\" }}{{ end }}{{ $key := .Values.aws.key }}";
+    let workflow =
+        "run: helm upgrade web charts/web --set aws.key=\"${{ secrets.KEY }}\",allowed=true --set replicas=9\n";
+    let files = [("charts/web/templates/needs.yaml", needs), (".github/workflows/deploy.yaml", workflow)];
+    let Some(scratch) = with_chart(&files) else { return };
+    scratch.replace("charts/web/values.yaml", "5", "3");
+    scratch.commit();
+    scratch.replace("charts/web/values.yaml", "3", "1");
+    assert_scaled_down(&scratch, "");
+    scratch.expect(0, "import charts/web --out results/web.ron");
+    assert!(scratch.read("results/web.ron").contains("placeholders stand in"));
+}
+
+#[test]
+fn a_deploy_script_matters_only_where_it_decides_what_is_deployed() {
+    let script = "POOL=5\nhelm upgrade web . -f prod.yaml \\\n  --atomic --set size=$POOL --set image.tag=1\necho done\n\
+                  kubectl scale deploy/jobs \\\n  --replicas=6\n";
+    let scratch = Scratch::repository(&[("deploy.sh", script), ("k8s/web.yaml", &web(3))]);
+    for (old, new) in [
+        ("echo done", "docker build -f Other ."),
+        ("tag=1", "tag=2"),
+        ("--set size", "--set api.token=$TOKEN --set size"),
+    ] {
+        scratch.write("deploy.sh", &script.replace(old, new));
+        scratch.json(0, REVIEW);
+    }
+    for (old, new) in [
+        ("POOL=5", "POOL=1"),
+        ("prod.yaml", "dev.yaml"),
+        ("tag=1", "tag=1,pdb.enabled=false"),
+        ("--atomic", "--force"),
+        ("--atomic", "--atomic --set service.port=$PORT"),
+        ("replicas=6", "replicas=1"),
+    ] {
+        scratch.write("deploy.sh", &script.replace(old, new));
+        assert_inconclusive(&scratch, "The change to deploy.sh was not read");
+    }
+}
+
+#[test]
+fn an_overlay_is_rendered_without_its_absent_or_encrypted_secrets() {
+    let overlay = "resources: [web.yaml]\nsecretGenerator: [{name: web, envs: [.env]}]\ngenerators: [sops.yaml]\n";
+    let sops = "apiVersion: viaduct.ai/v1\nkind: ksops\nmetadata: {name: keys}\n";
+    let files = [("prod/kustomization.yaml", overlay), ("prod/sops.yaml", sops), ("prod/web.yaml", &web(3))];
+    let Some(scratch) = has_tools().then(|| Scratch::repository(&files)) else { return };
+    scratch.replace("prod/web.yaml", "replicas: 3", "replicas: 1");
+    assert!(assert_scaled_down(&scratch, "")["notes"].to_string().contains("absent or encrypted"));
+    scratch.commit();
+    scratch.replace("prod/kustomization.yaml", "[.env]", "[.env, typo.env]");
+    assert_inconclusive(&scratch, "absent or encrypted");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use import::layout::targets::is_deployment_file;
+use import::layout::targets::is_deployment_change;
 use planning::review::{ChangedFile, FileStatus, Review};
 use similar::{ChangeTag, TextDiff};
 
@@ -94,7 +94,7 @@ impl ChangedFiles {
                 FileStatus::Settings
             } else if new.strip_prefix(&project).is_ok_and(|file| versions.projects[0].ignores(file)) {
                 FileStatus::Ignored
-            } else if has_failed || self.roots.iter().any(|root| is_deployment_file(&root.join(name), root, &disk)) {
+            } else if has_failed || is_deployment_change(name, &self.roots, &disk) {
                 FileStatus::NotRead
             } else {
                 FileStatus::Other

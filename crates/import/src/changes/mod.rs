@@ -8,7 +8,7 @@ mod equivalence;
 mod helm_and_kustomize_origins;
 mod line_diff;
 mod object_diff;
-mod relevance;
+pub(crate) mod relevance;
 mod revert;
 mod yaml_field_diff;
 
@@ -232,6 +232,7 @@ fn omitted(change: &Change, omissions: &[Omission], system: &System) -> Option<S
     let mut in_file = omissions
         .iter()
         .filter(|omission| omission.affects_traffic && omission.location.file() == change.position.file)
+        .filter(|omission| !(omission.is_mistake() && change.action == Action::Removed))
         .filter(|omission| change.bears_on_resilience || system.bears_on_resilience(omission));
     in_file
         .find(overlaps)

@@ -26,7 +26,13 @@ const IDENTIFIERS: &str =
 const HEAP_OPTIONS: [&str; 3] = ["-Xmx", "-XX:MaxRAM", "--max-old-space-size"];
 /// The kinds that serve no request and route none.
 const ASIDE: &str = "Job CronJob Role RoleBinding ClusterRole ClusterRoleBinding ServiceAccount CustomResourceDefinition \
-    PrometheusRule ServiceMonitor PodMonitor Certificate ExternalSecret SealedSecret AppProject";
+    PrometheusRule Certificate AppProject";
+/// The words in the names of further such kinds, as in `PodMonitoring` and `SealedSecret`.
+const ASIDE_WORDS: &str = "secret monitor scrape alert dashboard issuer";
+
+fn is_aside(kind: &str) -> bool {
+    ASIDE.split_whitespace().any(|own| own == kind) || kind != "Secret" && mentions(kind, ASIDE_WORDS)
+}
 
 /// The words of `text`, in lower case. `maxIdleConns` and `MAX_IDLE_CONNS` both have three.
 fn words(text: &str) -> Vec<String> {
@@ -50,16 +56,20 @@ fn mentions(text: &str, stems: &str) -> bool {
     })
 }
 
+/// Whether `text` is the name of something that holds an address, a name or a credential.
+pub(crate) fn is_identifier(text: &str) -> bool {
+    !text.contains(char::is_whitespace)
+        && words(text).last().is_some_and(|last| IDENTIFIERS.split_whitespace().any(|own| own == last))
+}
+
 /// Whether a line of a file, or the name of a variable or an option, names a resilience setting.
-pub(super) fn names_setting(text: &str) -> bool {
-    let is_identifier = !text.contains(char::is_whitespace)
-        && words(text).last().is_some_and(|last| IDENTIFIERS.split_whitespace().any(|own| own == last));
-    !is_identifier && !text.trim_start().starts_with('#') && mentions(text, SETTINGS)
+pub(crate) fn names_setting(text: &str) -> bool {
+    !is_identifier(text) && !text.trim_start().starts_with('#') && mentions(text, SETTINGS)
 }
 
 /// Whether `difference`, in an object of this `kind`, may bear on resilience.
 pub(super) fn bears_on_resilience(kind: &str, difference: &Difference<'_>) -> bool {
-    if ASIDE.split_whitespace().any(|own| own == kind) {
+    if is_aside(kind) {
         return false;
     }
     let key = |step: &Step| if let Step::Key(key) = step { Some(key.clone()) } else { None };
@@ -77,8 +87,9 @@ pub(super) fn bears_on_resilience(kind: &str, difference: &Difference<'_>) -> bo
         let path = Vec::from_iter(keys).join(" ");
         let is_needed = path.is_empty() && difference.new.is_none() || path == "metadata name";
         let is_field = |text: &str| text != "namespace" && (mentions(text, SETTINGS) || mentions(text, FIELDS));
+        let gets_name = path.ends_with("ports name") && difference.old.is_none();
         return is_needed
-            || is_field(&path)
+            || is_field(&path) && !gets_name
             || differing.any(|text| is_field(text))
             || path.is_empty() && is_field(kind);
     };
@@ -101,7 +112,7 @@ pub(super) fn resizes_heap(kind: &str, difference: &Difference<'_>) -> bool {
         let words = text.split([' ', '"', '\'', ',', '[', ']', '{', '}']);
         Vec::from_iter(words.filter(|word| HEAP_OPTIONS.iter().any(|own| word.contains(own))).map(str::to_owned))
     });
-    old != new && !difference.path.is_empty() && ASIDE.split_whitespace().all(|own| own != kind)
+    old != new && !difference.path.is_empty() && !is_aside(kind)
 }
 
 /// Each line of `text` that is not a comment, after the lines that it is indented below.
@@ -116,11 +127,12 @@ fn with_sections(text: &str) -> Vec<String> {
     text.lines().filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with('#')).map(whole).collect()
 }
 
-/// Whether `text` is a file of alerting rules or a Grafana dashboard. These mention settings, but have none.
-fn is_for_monitoring(text: &str) -> bool {
+/// Whether `text` is a web page, a file of alerting rules or a Grafana dashboard. These mention settings, but have none.
+fn has_no_settings(text: &str) -> bool {
     let mut top = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
     let is_rules = text.contains("- alert:") && top.all(|line| line.trim_end() == "groups:");
-    is_rules || text.starts_with('{') && text.contains("\"panels\"")
+    let is_page = ["<!doctype html", "<html"].iter().any(|start| text.trim_start().to_lowercase().starts_with(start));
+    is_rules || is_page || text.starts_with('{') && text.contains("\"panels\"")
 }
 
 fn is_amount(text: &str) -> bool {
@@ -130,7 +142,7 @@ fn is_amount(text: &str) -> bool {
 /// Collects the keys of `node`. With `has_text`, also the names of its elements, and its lines and options.
 fn names(node: &Node, has_text: bool, found: &mut BTreeSet<String>) {
     match &node.value {
-        Value::Plain(text) if is_for_monitoring(text) => {}
+        Value::Plain(text) if has_no_settings(text) => {}
         Value::Plain(text) if has_text && text.contains('\n') => found.extend(with_sections(text)),
         Value::Plain(text) if has_text && (text.contains(['=', ' ']) || text.starts_with('-')) => {
             let text = text.split_once('?').map_or(text.as_str(), |(_, query)| query);
@@ -162,8 +174,7 @@ impl System {
     pub fn bears_on_resilience(&self, omission: &Omission) -> bool {
         let is_foreign =
             omission.field.contains("metadata.annotations") || self.ignored_kinds.contains_key(&omission.kind);
-        let is_aside = ASIDE.split_whitespace().any(|own| own == omission.kind);
         let is_named = mentions(&format!("{} {}", omission.kind, omission.field), SETTINGS);
-        omission.affects_traffic && (omission.reason.is_some() || !is_foreign || is_named && !is_aside)
+        omission.affects_traffic && (omission.reason.is_some() || !is_foreign || is_named && !is_aside(&omission.kind))
     }
 }

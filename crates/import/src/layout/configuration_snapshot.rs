@@ -88,8 +88,7 @@ impl Snapshot {
     /// The settings that decide what is deployed, but without which this version was rendered.
     #[doc(hidden)]
     pub fn missing_settings(&self) -> Vec<&str> {
-        let missing = self.imported.inputs.unfollowed.iter().filter(|own| own.is_missing);
-        Vec::from_iter(BTreeSet::from_iter(missing.map(|own| own.what.as_str())))
+        self.imported.missing_settings()
     }
 
     /// A file in the imported folder that describes a deployment in an unsupported format, such as Terraform.

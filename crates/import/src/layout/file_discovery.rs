@@ -36,9 +36,10 @@ const TESTS: [&str; 10] = [
     "integration-test",
     "integration-tests",
 ];
-/// The hidden folders that are searched for deployments. Other hidden folders hold CI workflows, caches and
-/// credentials.
-const HIDDEN: [&str; 5] = [".deploy", ".helm", ".k8s", ".kubernetes", ".kustomize"];
+/// The hidden folders that are searched for deployments. Most others hold caches and credentials.
+const HIDDEN: &str = ".chart .charts .deploy .deployment .helm .infra .k8s .kubernetes .kustomize .openshift";
+/// The folders of CI pipelines. Only their Helm values are searched for, because their manifests are for tests.
+pub(super) const PIPELINES: [&str; 3] = [".circleci", ".github", ".gitlab"];
 
 /// A configuration file found by the folder search.
 #[derive(Debug)]
@@ -73,10 +74,14 @@ impl Walk<'_> {
     fn folder(&mut self, folder: &Path, entries: Vec<PathBuf>) {
         let is_chart = entries.iter().any(|path| file_name(path) == CHART);
         let position = Position::for_folder(folder, self.root);
+        let mut names = folder.strip_prefix(self.root).unwrap_or(folder).iter();
+        let is_in_pipeline = names.any(|name| PIPELINES.iter().any(|own| name == *own));
         for path in entries {
             let name = file_name(&path);
             let is_folder = path.is_dir();
-            if name.starts_with('.') && !HIDDEN.contains(&name) || !is_folder && !format::is_candidate(&path) {
+            let is_hidden = name.starts_with('.') && !HIDDEN.split(' ').chain(PIPELINES).any(|own| own == name);
+            let is_wanted = || format::is_candidate(&path) && (!is_in_pipeline || is_named_as_values(&path));
+            if is_hidden || !is_folder && !is_wanted() {
                 tracing::debug!(?path, rule = "hidden, or not named like configuration", "path skipped");
                 continue;
             }
@@ -172,6 +177,12 @@ impl Walk<'_> {
     fn skip(&mut self, path: &Path, kind: SkipKind, reason: &str) {
         self.skipped.push(Skipped::new(path, kind, reason));
     }
+}
+
+/// Whether the name of `file`, or of its folder, says that it has Helm values. A workflow can have such a name too.
+pub(super) fn is_named_as_values(file: &Path) -> bool {
+    let folder = file_name(parent(file));
+    folder != "workflows" && [file_name(file), folder].iter().any(|name| name.contains("values"))
 }
 
 /// Whether `folder` holds test data or third-party files.

@@ -148,10 +148,14 @@ impl Chart {
         applications
     }
 
-    /// The top-level keys that a values file for this chart can have.
+    /// The top-level keys that a values file for this chart can have. A chart need not have defaults for all of them.
     fn value_keys(&self, disk: &Disk) -> BTreeSet<String> {
         let own = outline(&disk.text(&self.folder.join("values.yaml")).unwrap_or_default()).keys;
+        let templates = disk.tree(&self.folder.join("templates")).unwrap_or_default();
+        let templates = String::from_iter(templates.iter().filter_map(|file| disk.text(file).ok()));
+        let key = |rest: &str| rest.chars().take_while(|own| own.is_alphanumeric() || *own == '_').collect();
         own.into_iter()
+            .chain(templates.split(".Values.").skip(1).map(key))
             .chain(self.dependencies.iter().map(|dependency| dependency.alias.clone()))
             .chain(["global".to_owned()])
             .collect()

@@ -16,7 +16,7 @@ use super::helm_release::{Release, RemoteChart, Values};
 use super::paths::{environment_of_file, file_name, join, quoted, shown};
 use super::source_map::{Rendered, SourceMap};
 use super::temporary_folder::{CopyError, PrivateFolder};
-use super::{Disk, Request, Unfollowed, helm_secrets, helm_values_schema};
+use super::{Disk, Request, helm_placeholders, helm_values_schema};
 use crate::format::CHART;
 
 /// Kinds of Kubernetes 1.34 that charts ask `.Capabilities.APIVersions` for. Without a cluster, Helm lists only the
@@ -138,16 +138,13 @@ fn advice(error: &str, skipped: &[String], build: &str, command: &str) -> String
 /// If the chart cannot be rendered. The error includes a command to run instead.
 pub(super) fn render(folder: &Path, release: &Release, request: &Request) -> Result<Rendered, HelmError> {
     let error = match render_as_given(folder, release, request) {
-        Err(HelmError::Failed { error, advice }) if error.to_string().contains("<b64enc>") => {
-            HelmError::Failed { error, advice }
-        }
+        Err(error @ HelmError::Failed { .. }) => error,
         result => return result,
     };
-    let Some(placeholders) = helm_secrets::placeholders(folder, release, &request.disk) else { return Err(error) };
-    let what = "the secret values that its chart needs, which placeholders stand in for";
-    let unfollowed = Unfollowed::missing(what, &placeholders.text(&request.disk)?);
+    let given = release.clone().with_options(request);
+    let (stand_ins, unfollowed) = helm_placeholders::options(folder, &given, &request.disk).ok_or(error)?;
     let mut release = release.clone();
-    release.values.push(placeholders);
+    release.options.extend(stand_ins.into_iter().map(|own| ("--set", own)));
     let mut rendered = render_as_given(folder, &release, request)?;
     rendered.unfollowed.push(unfollowed);
     Ok(rendered)

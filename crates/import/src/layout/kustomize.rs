@@ -13,17 +13,19 @@ use super::disk::DiskError;
 use super::error_redaction::Vocabulary;
 use super::external_tools::{Tool, ToolError};
 use super::file_discovery::Found;
-use super::paths::{Stage, identity, is_within, join, parent, quoted, real, repository_of, shown, stage};
+use super::paths::{Stage, file_name, identity, is_within, join, parent, quoted, real, repository_of, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::{Rendered, SourceMap};
 use super::temporary_folder::{CopyError, PrivateFolder};
-use super::{Disk, Request};
+use super::{Disk, Request, Unfollowed};
 use crate::format::KUSTOMIZATIONS;
 use crate::yaml::{self, Node, write};
 use crate::yaml_outline::{Object, outline};
 
 /// The fields of generators, patches and charts that name files, in lower case.
 const FILE_FIELDS: &str = "path paths files envs env targetfilepath valuesfile additionalvaluesfiles";
+/// The kinds of the plug-ins that only decrypt Secrets.
+const DECRYPTERS: [&str; 2] = ["ksops", "SopsSecretGenerator"];
 
 /// Why a kustomization cannot be rendered.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +49,8 @@ enum Use {
     Patch,
     /// The configuration of a generator or transformer, which can name further files.
     Plugin,
+    /// A source of a generated Secret, which often only the deployment pipeline has.
+    Secret,
     Data,
 }
 
@@ -61,6 +65,8 @@ pub(super) struct Closure {
     patches: Vec<PathBuf>,
     /// All other files.
     data: Vec<PathBuf>,
+    /// The sources of Secrets that are absent or encrypted. An empty file stands in for each.
+    secrets: Vec<PathBuf>,
     pub(super) is_component: bool,
     /// Why the kustomization cannot be rendered.
     obstacle: Option<String>,
@@ -122,6 +128,9 @@ impl Closure {
         for file in self.files() {
             copy.write(inner(file), disk.bytes(file).map_err(|error| error.at(file))?)?;
         }
+        for file in &self.secrets {
+            copy.write(inner(file), "")?;
+        }
         if let Some(file) = file_in(folder).filter(|_| !fields.is_empty()) {
             let mut root = Node::first_of(&disk.text(&file)?);
             for (name, node) in fields {
@@ -170,7 +179,8 @@ impl Closure {
             }
             for (names, purpose) in [
                 (&["patches", "patchesJson6902"][..], Use::Patch),
-                (&["configMapGenerator", "secretGenerator", "replacements", "openapi", "helmCharts"], Use::Data),
+                (&["secretGenerator"], Use::Secret),
+                (&["configMapGenerator", "replacements", "openapi", "helmCharts"], Use::Data),
             ] {
                 names.iter().filter_map(|name| field(name)).for_each(|node| self.paths(node, &file, purpose, disk));
             }
@@ -203,7 +213,8 @@ impl Closure {
         }
         // Avoid echoing secrets: a URL can contain a token, and a generator's literal may be listed as a file by
         // mistake.
-        let name = if purpose == Use::Data || reference.contains([':', '=', '@']) { "a file" } else { reference };
+        let is_data = matches!(purpose, Use::Data | Use::Secret);
+        let name = if is_data || reference.contains([':', '=', '@']) { "a file" } else { reference };
         let from_line = format!("{}:{line}", shown(from));
         if is_remote(reference) {
             self.download.get_or_insert(format!("{from_line} refers to a URL, which would be downloaded"));
@@ -212,6 +223,8 @@ impl Closure {
         let path = join(parent(from), reference);
         if let Err(reason) = disk.allow(&path) {
             self.block(format!("{from_line} refers to {name}, but {reason}"));
+        } else if !path.exists() && purpose == Use::Secret {
+            self.secrets.push(path);
         } else if !path.exists() && disk.edited(&path).is_none() {
             let advice = if purpose == Use::Data { "; create it, for example from its sample" } else { "" };
             self.block(format!("{from_line} refers to {name}, which does not exist{advice}"));
@@ -220,12 +233,15 @@ impl Closure {
         } else {
             self.has_outer_file |= !real(&path).starts_with(real(parent(from))) && disk.edited(&path).is_none();
             if purpose == Use::Plugin {
-                self.documents(&path, disk).iter().for_each(|document| self.paths(document, from, Use::Data, disk));
+                let documents = self.documents(&path, disk);
+                documents.iter().for_each(|document| self.paths(document, from, Use::Data, disk));
+                let decrypts = |own: &Node| own.word("kind").is_some_and(|kind| DECRYPTERS.contains(&kind));
+                self.secrets.extend(documents.iter().all(decrypts).then(|| path.clone()));
             }
             match purpose {
                 Use::Resource => self.resources.push(path),
                 Use::Patch => self.patches.push(path),
-                Use::Plugin | Use::Data => self.data.push(path),
+                Use::Plugin | Use::Secret | Use::Data => self.data.push(path),
             }
         }
     }
@@ -349,9 +365,9 @@ pub(super) fn render(folder: &Path, fields: &[(String, Node)], request: &Request
     // The leading `./` keeps a folder such as `github.com/x` from being taken for a URL.
     let mut arguments = vec![OsString::from(subcommand), Path::new(".").join(folder).into()];
     let is_edited = closure.files().any(|file| request.disk.edited(file).is_some());
-    let copy =
-        (is_edited || closure.needs_helm || !fields.is_empty()).then(|| closure.copy(folder, fields, &request.disk));
-    let copy = copy.transpose()?;
+    let lacks_secrets = !closure.secrets.is_empty();
+    let needs_copy = is_edited || lacks_secrets || closure.needs_helm || !fields.is_empty();
+    let copy = needs_copy.then(|| closure.copy(folder, fields, &request.disk)).transpose()?;
     copy.iter().for_each(|(_, path)| arguments[1] = path.into());
     arguments.extend(closure.needs_helm.then(|| "--enable-helm".into()));
     if closure.has_outer_file
@@ -368,7 +384,12 @@ pub(super) fn render(folder: &Path, fields: &[(String, Node)], request: &Request
         }
         false => Rendered::new(folder, command, text, SourceMap::default()),
     };
-    Ok(Rendered { read: closure.files().cloned().collect(), ..rendered })
+    let what = "the generated Secrets whose files are absent or encrypted";
+    // Another absent file may be a typo, and a decrypter that lists other files supplies other Secrets.
+    let source = |file: &PathBuf| file_name(file).to_owned() + &request.disk.text(file).unwrap_or_default();
+    let sources = String::from_iter(closure.secrets.iter().map(source));
+    let unfollowed = Vec::from_iter(lacks_secrets.then(|| Unfollowed::missing(what, &sources)));
+    Ok(Rendered { read: closure.files().cloned().collect(), unfollowed, ..rendered })
 }
 
 /// Whether `file` is in the work tree of the repository at `top`.

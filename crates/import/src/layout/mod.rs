@@ -28,13 +28,14 @@ mod external_tools;
 mod file_discovery;
 mod helm;
 mod helm_dependencies;
+mod helm_placeholders;
 mod helm_release;
 mod helm_rendering;
-mod helm_secrets;
 mod helm_values_schema;
 mod kustomize;
 mod manifests;
 mod paths;
+mod pipelines;
 mod project;
 mod project_ranking;
 mod project_selection;
@@ -357,6 +358,21 @@ impl Imported {
         let paths: Vec<&str> = found.chain(&self.inputs.named).map(String::as_str).collect();
         self.system.draft(name, &paths)
     }
+
+    /// The settings that decide what is deployed, but that the rendering lacks.
+    fn missing_settings(&self) -> Vec<&str> {
+        let missing = self.inputs.unfollowed.iter().filter(|own| own.is_missing);
+        Vec::from_iter(BTreeSet::from_iter(missing.map(|own| own.what.as_str())))
+    }
+
+    /// Lists what the rendering of `name` lacks as skipped, and so in the scenario's `not_modelled`.
+    fn with_missing_settings(mut self, name: &str) -> Imported {
+        for message in Vec::from_iter(self.missing_settings().iter().map(|what| format!("rendered without {what}"))) {
+            self.inputs.skipped.push(Skipped::new(Path::new(name), SkipKind::NotRendered, &message));
+            self.system.unread.push(ImportError { file: name.to_owned(), line: 0, message });
+        }
+        self
+    }
 }
 
 fn failure(message: String) -> ImportError {
@@ -372,7 +388,8 @@ fn failure(message: String) -> ImportError {
 pub fn import(mut request: Request) -> Result<Imported, ImportError> {
     let (inputs, files) = gather(&mut request, Inputs::default())?;
     let options = inputs.options(&request);
-    interpret(inputs, &files, &request.disk, &options)
+    let name = Vec::from_iter(request.paths().map(shown)).join(", ");
+    Ok(interpret(inputs, &files, &request.disk, &options)?.with_missing_settings(&name))
 }
 
 /// Finds the files to import, and renders any Helm charts and Kustomize overlays. They are added to `inputs`.

@@ -240,7 +240,6 @@ fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<V
             Part::Chart { folder, values } => {
                 let values = [values.clone(), values_for(folder, project, request)].concat();
                 used.extend(values.iter().map(|file| shown(file)));
-                inputs.skipped.extend(missing_charts(folder, request));
                 inputs.has_chart = true;
                 helm_rendering::render(folder, &Release::with_files(&values), request)
                     .map_err(|error| ProjectError::Helm { folder: shown(folder), error })?
@@ -249,16 +248,6 @@ fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<V
         inputs.add_rendered(rendered);
     }
     Ok(used)
-}
-
-/// Builds the report of the chart's dependencies that `--skip-missing-charts` leaves out, if there are any.
-fn missing_charts(folder: &Path, request: &Request) -> Option<Skipped> {
-    let names = Some(helm::missing_dependencies(folder, &request.disk))
-        .filter(|names| !names.is_empty() && !request.download)?
-        .join(", ");
-    let reason =
-        format!("the charts {names} are left out; to include them, run `helm dependency build {}`", quoted(folder));
-    Some(Skipped::new(folder, SkipKind::NotRendered, &reason))
 }
 
 /// Suggests a command that renders the failed chart, by adding a values file or skipping missing dependencies.

@@ -169,7 +169,7 @@ fn kustomize_error_messages_hide_secret_values() {
     }
     for (field, expected) in [
         ("secretGenerator: [{ name: a, literals: [aSECRET] }]", "literal source"),
-        ("secretGenerator: [{ name: a, files: [a=SECRET] }]", "kustomization.yaml:2 refers to a file"),
+        ("configMapGenerator: [{ name: a, files: [a=SECRET] }]", "kustomization.yaml:2 refers to a file"),
         ("secretGenerator: [{ name: a, envs: [a.env], behavior: merge }]", "does not exist"),
         ("components: ['https://me:a?SECRET@example.invalid/SECRET']", "would be downloaded"),
         ("patches: [{ patch: 'SECRET' }]", "kustomize failed"),

@@ -8,8 +8,8 @@ use sim_core::order::Order;
 use super::declaration::{Context, Declaration, Memo, is_deployer, may_declare, misspelt_kind, names_deployer};
 use super::{Source, Target, application_set, argo, flux, helmfile};
 use crate::ImportError;
-use crate::format::{self, CHART, Format};
-use crate::layout::file_discovery::{Found, is_auxiliary};
+use crate::format::Format;
+use crate::layout::file_discovery::Found;
 use crate::layout::helm::Chart;
 use crate::layout::helm_release::Release;
 use crate::layout::kustomize::Closure;
@@ -372,33 +372,4 @@ fn named(mut targets: Vec<Target>) -> Vec<Target> {
         target.name = if *count == 1 { name } else { format!("{name}-{count}") };
     }
     targets
-}
-
-/// Whether `file`, which lies below `root`, looks like configuration that is deployed or that says how.
-pub fn is_deployment_file(file: &Path, root: &Path, disk: &Disk) -> bool {
-    let inner = file.strip_prefix(root).unwrap_or(file);
-    let name = file_name(file).to_lowercase();
-    let is_aside = Position::for_folder(&root.join(parent(inner)), root).is_example
-        || inner.ancestors().skip(1).any(|folder| is_auxiliary(&root.join(folder)))
-        || [".md", ".txt", ".rst", ".adoc"].iter().any(|ending| name.ends_with(ending));
-    if is_aside || file.symlink_metadata().is_err() {
-        return false;
-    }
-    // An encrypted file, or one behind a link, is judged by its name.
-    let text = disk.text(file).unwrap_or_default();
-    let is_yaml = [".yaml", ".yml", ".gotmpl", ".jsonnet", ".libsonnet", ".cue"].iter().any(|end| name.ends_with(end));
-    let is_in_chart = inner.ancestors().skip(1).any(|folder| root.join(folder).join(CHART).is_file());
-    let is_named = ["values", "helm", "k8s", "kube", "chart", "manifest", "cluster", "argo", "flux", "jsonnet"]
-        .iter()
-        .any(|word| shown(inner).to_lowercase().contains(word));
-    let sets_values = text.contains("helm ") && text.contains("--set") || text.contains("kubectl scale");
-    let is_known =
-        format::is_candidate(file) && !matches!(format::detect(file, &text), Format::Other(_) | Format::Rules);
-    let has_objects = text.contains("apiVersion") && !outline(&text).objects.is_empty();
-    let is_hidden = shown(inner).starts_with('.') && !is_in_chart;
-    file.is_symlink() && !file.is_dir()
-        || is_known
-        || has_objects
-        || sets_values
-        || is_yaml && (is_in_chart || is_named && !is_hidden)
 }

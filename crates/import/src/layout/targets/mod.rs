@@ -11,16 +11,19 @@ mod flux;
 mod go_template;
 mod helmfile;
 mod source;
+mod unread_files;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-pub use self::discovery::{discover, is_deployment_file};
+pub use self::discovery::discover;
 pub(super) use self::source::Source;
+pub use self::unread_files::is_deployment_change;
 use super::paths::{Stage, real, shown, stage};
 use super::remedies::Edit;
 pub use super::remedies::{Patch, Remedied, Remedy, file_diff};
 use super::{Deployment, Input, Inputs, Request, Snapshot, Unfollowed, gather};
+use crate::yaml::Node;
 use crate::{File, ImportError};
 
 /// One deployment in one environment.
@@ -117,11 +120,17 @@ impl Target {
         }
     }
 
-    /// Whether this is a Compose project that is named for development, or that builds its images, has neither `restart`
-    /// nor `deploy`, and is not named for production.
+    /// Whether this is a Compose project that is named for development, or that is not named for production and
+    /// builds an image for a service, while no service that it builds has `restart` or `deploy`.
     pub fn is_local_compose(&self) -> bool {
-        let texts = String::from_iter(self.request.paths().filter_map(|file| self.request.disk.text(file).ok()));
-        let is_temporary = texts.contains("build:") && !texts.contains("restart:") && !texts.contains("deploy:");
+        let mut project = Node::map([]);
+        for text in self.request.paths().filter_map(|file| self.request.disk.text(file).ok()) {
+            project.overlay(&Node::first_of(&text));
+        }
+        let services = project.key("services").entries().unwrap_or_default().iter().map(|(_, service)| service);
+        let built = Vec::from_iter(services.filter(|service| !service.key("build").is_null()));
+        let lasts = |service: &&Node| ["restart", "deploy"].iter().any(|key| !service.key(key).is_null());
+        let is_temporary = !built.is_empty() && !built.iter().any(lasts);
         let is_local = self.stage() == Stage::Development || !self.is_production() && is_temporary;
         self.request.has_compose() && is_local
     }
@@ -192,18 +201,7 @@ impl Target {
     ///
     /// If the target cannot be rendered or read.
     pub fn import(&self) -> Result<super::Imported, LoadError> {
-        let snapshot = self.load()?;
-        let missing = Vec::from_iter(snapshot.missing_settings().iter().map(|what| format!("rendered without {what}")));
-        let mut imported = snapshot.imported;
-        for message in missing {
-            imported.inputs.skipped.push(super::Skipped::new(
-                Path::new(&self.name),
-                super::SkipKind::NotRendered,
-                &message,
-            ));
-            imported.system.unread.push(crate::ImportError { file: self.name.clone(), line: 0, message });
-        }
-        Ok(imported)
+        Ok(self.load()?.imported.with_missing_settings(&self.name))
     }
 
     /// Renders the sources, without the objects that declare other targets.

@@ -1,0 +1,63 @@
+//! Makes up the values that a chart needs, such as passwords, but that only its deployment pipeline has.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use regex_lite::Regex;
+
+use super::helm::Chart;
+use super::helm_release::Release;
+use super::paths::{file_name, real};
+use super::{Disk, Unfollowed, pipelines};
+use crate::changes::relevance::names_setting;
+
+const PLACEHOLDER: &str = "placeholder";
+
+/// The arguments of `--set` that stand in for the values of a pipeline, and what a rendering with those lacks. `None` if
+/// there are none.
+///
+/// An image, an address or a credential that a pipeline sets gets a placeholder, and so does a value that a template
+/// encodes with `b64enc`. Of a pipeline's own values, only `true` and `false` are used, because any other could be a secret.
+/// Nothing replaces a value that `release`, the chart in `folder` or a dependency may set, which would hide a change of it.
+pub(super) fn options(folder: &Path, release: &Release, disk: &Disk) -> Option<(Vec<String>, Unfollowed)> {
+    let given = release.merged_values(folder, disk);
+    let subcharts = disk.entries(&folder.join("charts")).unwrap_or_default();
+    let aliases = Chart::read(folder, disk).dependencies.into_iter().map(|own| own.alias);
+    let aliases = Vec::from_iter(aliases.chain(subcharts.iter().map(|own| file_name(own).to_owned())));
+    let is_unset = |key: &str| {
+        let is_plain = !key.is_empty() && key.chars().all(|own| own.is_ascii_alphanumeric() || "._-".contains(own));
+        is_plain && given.at(key).is_null() && release.options.iter().all(|(_, own)| !own.contains(key))
+    };
+    let mut values = BTreeMap::from_iter(encoded(folder, disk).map(|key| (key, PLACEHOLDER.to_owned())));
+    let mut supplied = BTreeSet::new();
+    for (command, assignments) in pipelines::installations(folder, disk) {
+        let is_of_chart = command.contains(file_name(&real(folder)));
+        for own in assignments {
+            supplied.extend(is_of_chart.then(|| own.key.clone()));
+            let is_switch =
+                ["true", "false"].contains(&own.value.as_str()) && !own.key.to_lowercase().ends_with("enabled");
+            let is_foreign = aliases.iter().any(|alias| own.key.split('.').next() == Some(alias));
+            if !is_foreign && !names_setting(&own.key) && (is_switch || own.is_application_setting()) {
+                values.entry(own.key).or_insert(if is_switch { own.value } else { PLACEHOLDER.to_owned() });
+            }
+        }
+    }
+    values.retain(|key, _| is_unset(key));
+    // A value that no command for this chart supplies may really be missing, so a review must notice a new one.
+    let unexplained = Vec::from_iter(values.keys().filter(|key| !supplied.contains(*key)).map(String::as_str));
+    let what = "the values that its chart needs from a pipeline, which placeholders stand in for";
+    let options = Vec::from_iter(values.iter().map(|(key, value)| format!("{key}={value}")));
+    (!options.is_empty()).then(|| (options, Unfollowed::missing(what, &unexplained.join(" "))))
+}
+
+/// The keys of the values that the templates of the chart in `folder` encode with `b64enc`, in alphabetical order.
+fn encoded(folder: &Path, disk: &Disk) -> impl Iterator<Item = String> {
+    let pattern =
+        Regex::new(r"\.Values\.([\w.]+)\s*\|\s*b64enc|b64enc\s+\$?\.Values\.([\w.]+)").expect("a valid pattern");
+    let mut keys = BTreeSet::new();
+    for text in disk.tree(&folder.join("templates")).iter().flatten().filter_map(|file| disk.text(file).ok()) {
+        let found = pattern.captures_iter(&text).filter_map(|found| found.get(1).or(found.get(2)));
+        keys.extend(found.map(|key| key.as_str().to_owned()));
+    }
+    keys.into_iter()
+}
