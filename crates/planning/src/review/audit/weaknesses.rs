@@ -73,16 +73,6 @@ pub(super) static ALL: [Weakness; 9] = [
         overrides: |_| vec!["rollout=Rolling(max_surge: 1, max_unavailable: 0)"],
     },
     Weakness {
-        name: "no-pre-stop",
-        remedy: Remedy::PreStop,
-        is_possible: |service| service.pod.termination.pre_stop == SimDuration::ZERO,
-        drills: &[Kind::Rollout],
-        cause: "has no preStop hook, so its pods stop while requests are still sent to them",
-        action: "Wait 10 s before a pod stops. Rollouts and drains take that much longer.",
-        confirm: Some("Confirm that the cluster has Kubernetes 1.30 or later, which the `sleep` hook needs."),
-        overrides: |_| vec!["pod.termination.pre_stop=10s"],
-    },
-    Weakness {
         name: "blocked-rollout",
         remedy: Remedy::StopFirst,
         is_possible: has_plain_rollout,
@@ -111,6 +101,16 @@ pub(super) static ALL: [Weakness; 9] = [
         action: "Add a disruption budget. A drain then waits for each new pod.",
         confirm: None,
         overrides: |_| vec!["budget=MaxUnavailable(1)"],
+    },
+    Weakness {
+        name: "no-pre-stop",
+        remedy: Remedy::PreStop,
+        is_possible: |service| service.pod.termination.pre_stop == SimDuration::ZERO,
+        drills: &[Kind::Rollout, Kind::Drain],
+        cause: "has no preStop hook, so its pods stop while requests are still sent to them",
+        action: "Wait 10 s before a pod stops. Rollouts and drains take that much longer.",
+        confirm: Some("Confirm that the cluster has Kubernetes 1.30 or later, which the `sleep` hook needs."),
+        overrides: |_| vec!["pod.termination.pre_stop=10s"],
     },
     Weakness {
         name: "impatient-liveness-probe",
