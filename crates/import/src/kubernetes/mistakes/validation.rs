@@ -222,6 +222,7 @@ pub(super) fn service(node: &Node, found: &mut Findings) {
     } else if ports.is_empty() && !is_headless && kind != "ExternalName" {
         found.reject(node, "a Service must have a port unless it is headless");
     }
+    fields_of_other_types(spec, kind, found);
     found.unique(ports.iter().map(|port| port.key("name")), "the name of a port");
     for protocol in ["TCP", "UDP"] {
         let own = ports.iter().filter(|port| port.key("protocol").peek().unwrap_or("TCP") == protocol);
@@ -238,4 +239,23 @@ pub(super) fn service(node: &Node, found: &mut Findings) {
             found.reject(port, "each of several ports must have a name");
         }
     }
+}
+
+/// Rejects the fields in the `spec` of a Service that its type `kind` must not have.
+fn fields_of_other_types(spec: &Node, kind: &str, found: &mut Findings) {
+    let is_set = |node: &&Node| !node.is_null() && !node.is_empty() && !matches!(node.peek(), Some("" | "0"));
+    let mut wrong = Vec::new();
+    if matches!(kind, "" | "ClusterIP" | "NodePort") {
+        wrong.extend(
+            ["allocateLoadBalancerNodePorts", "loadBalancerClass", "loadBalancerSourceRanges"].map(|key| spec.key(key)),
+        );
+    }
+    if matches!(kind, "" | "ClusterIP") {
+        wrong.extend(items(spec.key("ports")).iter().map(|port| port.key("nodePort")));
+        wrong.extend(items(spec.key("externalIPs")).is_empty().then(|| spec.key("externalTrafficPolicy")));
+    }
+    wrong
+        .into_iter()
+        .filter(is_set)
+        .for_each(|node| found.reject(node, "a Service of this type must not have this field"));
 }
