@@ -430,6 +430,8 @@ fn a_missing_dependency_matters_only_to_a_change_of_what_it_reads() {
     scratch.json(0, REVIEW);
     scratch.replace("charts/web/values.yaml", "replicas: 3", "replicas: 1");
     assert_scaled_down(&scratch, "");
+    scratch.write("charts/web/templates/web.yaml", &web("{{ 5 | b64enc }}"));
+    assert!(scratch.json(4, "review --base main .")["mistakes"].to_string().contains("cannot render"));
     // Without the defaults of the dependency, this template takes the wrong branch.
     scratch.write("charts/web/values.yaml", values);
     scratch.write(

@@ -125,10 +125,22 @@ fn chart(folder: &Path, release: &Release, request: &Request) -> Result<Rendered
         Err(error @ HelmError::MissingDependencies { .. }) => {
             let rest =
                 helm_rendering::render(folder, &release, &Request { skip_missing_charts: true, ..request.clone() });
-            rest.ok().filter(|own| !crate::yaml_outline::outline(&own.file.text).objects.is_empty()).ok_or(error)
+            match rest {
+                Ok(own) if !crate::yaml_outline::outline(&own.file.text).objects.is_empty() => Ok(own),
+                Err(HelmError::Failed { error: own, advice }) if is_of_own_templates(&own.to_string()) => {
+                    Err(HelmError::Failed { error: own, advice })
+                }
+                _ => Err(error),
+            }
         }
         result => result,
     }
+}
+
+/// Whether an error of Helm would remain with the templates and values of the missing dependencies. An unset value has the type
+/// `interface {}`.
+fn is_of_own_templates(error: &str) -> bool {
+    error.contains("parse error") || error.contains("wrong type for value") && !error.contains("interface")
 }
 
 fn downloaded(remote: &RemoteChart, release: &Release, request: &Request) -> Result<Rendered, HelmError> {
