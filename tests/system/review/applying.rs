@@ -86,5 +86,17 @@ fn a_job_that_kubernetes_rejects_is_a_regression_and_its_repair_passes() {
     ] {
         assert!(mistakes(&with_shop(job), &with_shop(&new)).concat().contains(part), "{part}");
     }
+    let limited = |size: &str| {
+        with_shop(&edited(job, "image: job", &format!("image: job, resources: {{limits: {{memory: {size}}}}}")))
+    };
+    assert_eq!(review(&scratch(), &limited("2Gi"), &limited("1Gi"), "").1["verdict"], "inconclusive");
     assert_eq!(review(&scratch(), &with_shop(&mounting), &with_shop(job), "").1["verdict"], "no_regression");
+}
+
+#[test]
+fn a_field_of_another_type_of_service_is_a_regression() {
+    for field in ["allocateLoadBalancerNodePorts: false", "externalTrafficPolicy: Cluster"] {
+        let new = edited(SHOP, "{selector: {app: web}", &format!("{{type: ClusterIP, {field}, selector: {{app: web}}"));
+        assert!(mistakes(SHOP, &new).concat().contains("must not have this field"), "{field}");
+    }
 }

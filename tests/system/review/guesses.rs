@@ -118,3 +118,28 @@ fn a_wider_range_or_swapped_ends_do_not_hide_a_regression() {
         assert_eq!(found["guesses"]["decisive"][0]["unknown"], "wait", "{found:#}");
     }
 }
+
+#[test]
+fn a_smaller_margin_that_the_guessed_requests_do_not_use_has_a_condition() {
+    let pod = |fields: &str| edited(WEB, "      containers:\n", &format!("      {fields}\n      containers:\n"));
+    let old = pod("terminationGracePeriodSeconds: 40");
+    let new = pod("nodeSelector: {kubernetes.io/arch: arm64}")
+        .replace("cpu: 250m, memory: 1Gi", "cpu: 200m, memory: 900Mi")
+        .replace("seconds: 10", "seconds: 9");
+    let patient = edited(WEB, "60, timeoutSeconds: 2", "60, timeoutSeconds: 60");
+    assert_inconclusive(&patient, &WEB.replace("livenessProbe", "# livenessProbe"), "never hang");
+    let (_, found) = review(&scratch(), &old, &new, "");
+    for part in ["within 30s", "no more CPU than 200m", "less than 900MiB", "the first 9s", "has room on nodes"] {
+        assert!(found["verdict"] == "inconclusive" && found["doubts"].to_string().contains(part), "{part}: {found:#}");
+    }
+}
+
+#[test]
+fn accepting_a_change_clears_only_its_own_condition() {
+    let (scratch, new) = (scratch(), WEB.replace("cpu: 250m", "cpu: 200m").replace("memory: 1Gi", "memory: 900Mi"));
+    let doubt = review(&scratch, WEB, &new, "").1["doubts"][0].to_string();
+    let id = doubt.split(' ').find(|word| word.starts_with("change-")).expect(&doubt);
+    scratch.write("gameday.ron", &format!("(accepted: {{{id:?}: \"It is mostly idle.\"}})"));
+    let left = review(&scratch, WEB, &new, "").1["doubts"].to_string();
+    assert!(doubt.contains("200m") && !left.contains("200m") && left.contains("900MiB"), "{left}");
+}

@@ -77,10 +77,19 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
             "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{a.ini: \"x = 1\\n{text}\\n\"}}}}\n"
         )
     };
+    // kubectl accepts a `|` below its key.
+    let block = |text: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\ndata:\n  page:\n  |\n    <html>\n    Retry {text}\n"
+        )
+    };
     let foreign = |spec: &str| {
         format!("---\n{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: a}}, spec: {spec}}}\n")
     };
     let default_priority = "---\n{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: a}, value: 9, globalDefault: true}\n";
+    let mount = "      volumes: [{name: a, csi: {driver: a, volumeAttributes: {secretProviderClass: keys}}}]\n";
+    let provider =
+        "---\n{apiVersion: secrets-store.csi.x-k8s.io/v1, kind: SecretProviderClass, metadata: {name: keys}}\n";
     let heap = |size: &str| format!("          env: [{{name: JAVA_OPTS, value: -Xmx{size}}}]\n");
     for (old, new, verdict) in [
         (String::new(), "          env: [{name: BANNER_TEXT, value: hello}]\n".to_owned(), "no_regression"),
@@ -94,6 +103,7 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
         (String::new(), "          imagePullPolicy: Always\n".to_owned(), "no_regression"),
         (String::new(), "          args: [--colour, blue]\n".to_owned(), "no_regression"),
         (map("title = a"), map("title = b"), "no_regression"),
+        (block("a"), block("b"), "no_regression"),
         (foreign("{colour: red}"), foreign("{colour: blue}"), "no_regression"),
         (String::new(), "          env: [{name: UPSTREAM_TIMEOUT, value: '1'}]\n".to_owned(), "inconclusive"),
         (heap("1g"), heap("64m"), "inconclusive"),
@@ -103,6 +113,8 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
         (String::new(), "          envFrom: [{configMapRef: {name: elsewhere}}]\n".to_owned(), "inconclusive"),
         (map("pool_size = 20"), map("pool_size = 2"), "inconclusive"),
         (map("pool:\\n  max: 20"), map("pool:\\n  max: 2"), "inconclusive"),
+        (foreign("{resources: {storage: 1Gi}}"), foreign("{resources: {storage: 2Gi}}"), "no_regression"),
+        (mount.to_owned() + provider, mount.to_owned(), "inconclusive"),
         (foreign("{replicas: 3}"), foreign("{replicas: 1}"), "inconclusive"),
     ] {
         let (_, found) = review(&scratch(), &(web(3) + &old), &(web(3) + &new), "");
@@ -141,7 +153,7 @@ fn an_unchanged_gap_puts_only_a_related_change_in_doubt_until_it_is_accepted() {
     };
     passes("seconds: 5", "seconds: 6");
     passes("cpu: 4", "cpu: 4500m");
-    scratch.replace("web.yaml", "cpu: 4500m", "cpu: 4");
+    scratch.replace("web.yaml", "replicas: 3", "replicas: 6");
     let doubts = scratch.json(4, review)["doubts"].to_string();
     let id = doubts.split(' ').find(|word| word.starts_with("gap-")).expect(&doubts);
     scratch.write("gameday.ron", &format!("(accepted: {{{id:?}: \"It has no jobs yet.\"}})"));
@@ -159,4 +171,38 @@ fn a_gain_in_the_drills_does_not_pass_beside_a_gap_that_can_undo_it() {
     let rolling = web(1) + "          volumeMounts: [{name: data, mountPath: /data}]\n" + volume;
     let recreate = edited(&rolling, "  selector:", "  strategy: {type: Recreate}\n  selector:");
     assert_ne!(review(&scratch(), &recreate, &rolling, "").1["verdict"], "no_regression");
+}
+
+#[test]
+fn a_rule_that_every_node_meets_is_no_regression() {
+    let rule = "      affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: \
+                [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}\n";
+    let (_, found) = review(&scratch(), &web(3), &(web(3) + rule), "");
+    assert_eq!(found["drills"], Value::Array(Vec::new()), "{found:#}");
+}
+
+#[test]
+fn losing_the_hint_at_an_ingress_controller_is_no_regression_but_another_class_is_a_doubt() {
+    let hint = "nginx.ingress.kubernetes.io/custom-http-errors: '418'";
+    let old = web(3)
+        + "---\n{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 8080}]}}\n"
+        + &format!(
+            "---\n{{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: web, annotations: {{a: b, {hint}}}}},\n  \
+             spec: {{ingressClassName: public, defaultBackend: {{service: {{name: web, port: {{number: 8080}}}}}}}}}}\n"
+        );
+    for (from, to) in [(hint, ""), ("public", "internal"), ("ingressClassName: public,", "")] {
+        assert_eq!(review(&scratch(), &old, &edited(&old, from, to), "").1["verdict"], "inconclusive", "{from}");
+    }
+}
+
+#[test]
+fn the_requests_that_a_second_replica_can_hold_do_not_count_against_it() {
+    let caller = |replicas: u32| web(replicas) + "          env: [{name: PAY_URL, value: 'https://example.com'}]\n";
+    assert_eq!(verdicts(&caller(1), &caller(2)), ["no_regression", "regression"]);
+}
+
+#[test]
+fn removing_a_service_that_only_guessed_clients_call_is_inconclusive() {
+    let both = format!("{}---\n{}", web(3), web(3).replace("web", "docs"));
+    assert_eq!(review(&scratch(), &both, &web(3), "").1["verdict"], "inconclusive");
 }

@@ -56,8 +56,18 @@ impl Change {
     /// Whether the change raises a container's request or limit.
     #[doc(hidden)]
     pub fn raises_resources(&self) -> bool {
+        self.resources().is_some_and(|(old, new)| new > old)
+    }
+
+    /// Whether the change lowers a container's request or limit.
+    #[doc(hidden)]
+    pub fn lowers_resources(&self) -> bool {
+        self.resources().is_some_and(|(old, new)| new < old)
+    }
+
+    fn resources(&self) -> Option<(f64, f64)> {
         let [old, new] = [&self.before, &self.after].map(|own| own.as_deref().and_then(crate::units::quantity));
-        self.field.contains(".resources.") && old.zip(new).is_some_and(|(old, new)| new > old)
+        old.zip(new).filter(|_| self.field.contains(".resources."))
     }
 }
 

@@ -114,7 +114,10 @@ pub(super) fn changes(base: &Documents, head: &Documents, harms: &mut Vec<(usize
             if equivalence::is_equivalent(identity(new)[0], &difference) {
                 continue;
             }
-            let change = describe(new, &difference);
+            let mut change = describe(new, &difference);
+            if pair.is_some_and(|index| changes_class([&base.0[index].1, new], &change.field)) {
+                change.omitted = Some("another controller may serve it, with its own address and settings".to_owned());
+            }
             let harm = pair.and_then(|index| apply::harm([base, head], [&base.0[index].1, new], &difference));
             harms.extend(harm.map(|harm| (found.len(), harm)));
             found.push((change, Edit::Field { document, path: difference.path, old: difference.old.cloned() }));
@@ -122,9 +125,34 @@ pub(super) fn changes(base: &Documents, head: &Documents, harms: &mut Vec<(usize
     }
     for ((_, old), _) in base.0.iter().zip(is_paired).filter(|(_, is_paired)| !is_paired) {
         let whole = Difference { path: Vec::new(), old: Some(old), new: None };
-        found.push((describe(old, &whole), Edit::RestoreDocument(old.clone())));
+        let mut change = describe(old, &whole);
+        if supplies_secret_to(old, head) {
+            change.omitted = Some("a pod still refers to its name, and may not start without it".to_owned());
+        }
+        found.push((change, Edit::RestoreDocument(old.clone())));
     }
     found
+}
+
+/// Whether the change of `field` gives an Ingress another class. Moving the class out of its annotation does not.
+fn changes_class(versions: [&Node; 2], field: &str) -> bool {
+    const ANNOTATION: &str = "kubernetes.io/ingress.class";
+    let [old, new] = versions
+        .map(|own| own.at("spec.ingressClassName").peek().or(own.at("metadata.annotations").key(ANNOTATION).peek()));
+    old != new && (["spec.ingressClassName", "metadata.annotations"].contains(&field) || field.ends_with(ANNOTATION))
+}
+
+/// Whether `object`, such as an ExternalSecret, provides a secret that a pod in `documents` names and no object there has.
+fn supplies_secret_to(object: &Node, documents: &Documents) -> bool {
+    let [kind, name, _] = identity(object);
+    let name = object.at("spec.target.name").peek().unwrap_or(name);
+    let mut all = documents.0.iter().map(|(_, node)| node);
+    let names_it = |node: &Node| {
+        let pod = yaml::write::flow(node.at("spec.template.spec"));
+        pod.split(|letter: char| !letter.is_alphanumeric() && !"-.".contains(letter)).any(|word| word == name)
+    };
+    let replaces_it = |node: &Node| identity(node)[0].contains("Secret") && identity(node)[1] == name;
+    kind.contains("Secret") && all.clone().any(names_it) && !all.any(replaces_it)
 }
 
 /// Says what the drills miss of a difference that also changes the scenario.

@@ -7,6 +7,7 @@ use super::renames::Rename;
 
 /// The kinds of Kubernetes objects that receive or route incoming traffic.
 const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRPCRoute", "Route", "VirtualService"];
+const WORKLOADS: [&str; 2] = ["Deployment", "StatefulSet"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
@@ -15,23 +16,32 @@ const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget Horiz
                           VirtualService DestinationRule";
 
 /// Explains why the simulated fault drills cannot show the effect of a change. `None` if they can, or if the change is
-/// harmless.
-pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<&'static str> {
+/// harmless, as more resources are.
+pub(super) fn reason(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<String> {
+    let reason = change.omitted.clone().or_else(|| of_imported(change, is_modelled, renames).map(str::to_owned));
+    reason.filter(|_| !change.raises_resources())
+}
+
+fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<&'static str> {
     let kind = change.object.split(' ').next()?;
     let section = change.field.split(['.', '[']).next()?;
     let is_removed = change.action == Action::Removed;
     let is_renamed = change.field == "metadata.name";
     let is_request = change.field.ends_with(".resources") || change.field.contains(".resources.requests");
     match (kind, section) {
-        ("Job" | "CronJob", _) => None,
-        (_, "") if ENTRANCES.contains(&kind) && is_removed => Some("clients outside these files can depend on it"),
+        ("Job" | "CronJob", _) => {
+            change.lowers_resources().then_some("it is safe only if the job needs no more than that")
+        }
+        (_, "") if is_removed && (ENTRANCES.contains(&kind) || WORKLOADS.contains(&kind)) => {
+            Some("clients outside these files can depend on it")
+        }
         ("Service", _) if is_renamed => Some("clients outside these files can depend on it"),
         ("Service" | "Ingress", "metadata") if EXPOSURE.iter().any(|ending| change.field.ends_with(ending)) => {
             Some("it decides which clients can reach the load balancer")
         }
         ("StatefulSet" | "PersistentVolumeClaim", _) if is_renamed => Some("with a new name, it gets empty volumes"),
         (_, "spec") if is_request && is_removed => {
-            Some("a pod without requests is starved and evicted first on a busy node, and the drills have idle ones")
+            Some("without requests, it is safe only if its node is never saturated or out of memory")
         }
         ("NetworkPolicy" | "AuthorizationPolicy", "" | "spec") if !is_removed && !is_modelled => {
             Some("it can block clients outside these files")
@@ -46,6 +56,18 @@ pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) 
         }
         _ => None,
     }
+}
+
+/// Whether `change` makes the import guess differently, so that the drills differ even if the real system does not. Such a
+/// change has a [`reason`], and any address that it breaks is a mistake.
+///
+/// Without a workload, the import guesses other callers and callees. Without an Ingress, or the annotation that has revealed
+/// its controller, it guesses clients that neither retry nor time out.
+pub(super) fn changes_guesses(change: &Change) -> bool {
+    let kind = change.object.split(' ').next().unwrap_or_default();
+    let is_hint = kind == "Ingress" && change.field.starts_with("metadata.annotations") && change.omitted.is_some();
+    let is_whole = change.field.is_empty() && (kind == "Ingress" || WORKLOADS.contains(&kind));
+    change.action == Action::Removed && (is_whole || is_hint)
 }
 
 /// Whether a change is cosmetic: it affects only labels, annotations or an image, or is part of a rename.

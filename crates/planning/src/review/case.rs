@@ -13,7 +13,7 @@ use super::scenario_versions::{Flaw, Side, UNREADABLE, Versions, new_flaws};
 use super::shared_conditions::{Candidate, Conditions};
 use super::stages::ReviewStages;
 use super::traffic_split::Split;
-use super::{blind_spots, untested_limits};
+use super::{blind_spots, smaller_margins, untested_limits};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Assumed, Error, Halt, TrialRunner};
 
@@ -94,8 +94,7 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        // A condition helps more than any other doubt, so it goes first.
-        review.doubts.splice(0..0, untested_limits::doubts(base, &intermediates.head));
+        review.conditions = conditions(base, intermediates, &review.changes);
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -131,9 +130,7 @@ impl Case<'_> {
         for (index, change) in versions.changes.iter().enumerate() {
             let reason = match hidden.contains(&index) {
                 true => Some("the assumptions replace what it sets".to_owned()),
-                false => change.omitted.clone().or_else(|| {
-                    blind_spots::of_change(change, modelled.contains(&index), &versions.renames).map(str::to_owned)
-                }),
+                false => blind_spots::reason(change, modelled.contains(&index), &versions.renames),
             };
             review.changes.push(ReviewedChange::new(change.clone(), modelled.contains(&index), reason));
         }
@@ -214,4 +211,23 @@ impl Case<'_> {
         let changed = snapshots.into_iter().flat_map(|(old, new)| old.unfollowed_changes(new));
         changed.map(|what| format!("The rendering does not show a change of {what}.")).collect()
     }
+}
+
+/// What must hold for the new version to be safe, each with the indices of the `changes` that need it.
+fn conditions(
+    base: &Candidate,
+    intermediates: &IntermediateVersions<'_>,
+    changes: &[ReviewedChange],
+) -> Vec<(String, Vec<usize>)> {
+    let between =
+        |new: &Candidate| [untested_limits::doubts(base, new), smaller_margins::conditions(base, new)].concat();
+    let mut all = Vec::from_iter(between(&intermediates.head).into_iter().map(|text| (text, Vec::new())));
+    for index in (0..changes.len()).filter(|at| changes[*at].is_modelled) {
+        let Some(reverted) = (!all.is_empty()).then(|| intermediates.valid_without(&[index])).flatten() else {
+            continue;
+        };
+        let left = between(&reverted);
+        all.iter_mut().filter(|(text, _)| !left.contains(text)).for_each(|(_, causes)| causes.push(index));
+    }
+    all
 }

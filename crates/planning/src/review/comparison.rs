@@ -15,6 +15,7 @@ use super::drill::{CRASH_AFTER, Drill, Kind};
 use super::harm_metrics::{Judgement, Measure, judge};
 use super::results::{Effect, Finding};
 use super::shared_conditions::Candidate;
+use super::smaller_margins::timeouts;
 use crate::variant_results::Trial;
 use crate::variant_runner::{Assumed, Halt, TrialRunner};
 
@@ -185,6 +186,7 @@ impl<'a> DrillComparison<'a> {
             let fewer_bad = traffic.1 - self.traffic(&head).1;
             let traffic = (traffic.0 * reach(base.first(), drill), traffic.1);
             let mut measures = open.take().unwrap_or_else(|| Measure::all(drill, base.first()));
+            measures.retain(|measure| *measure != Measure::Hanging || !differ_in_room_only(sides));
             measures.retain(|measure| {
                 let [base, head] = [&base, &head].map(|runs| self.values(runs, measure));
                 let floor = measure.floor(drill, traffic, background) + measure.excused(fewer_bad);
@@ -289,4 +291,12 @@ fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
 fn reach(trial: &Trial, drill: &Drill) -> f64 {
     let own = drill.subject.as_ref().and_then(|subject| trial.metric("service", subject.name(), "rate"));
     own.zip(trial.metric("run", "", "rate")).map_or(1.0, |(own, all)| (own / all).min(1.0))
+}
+
+/// Whether two versions have the same timeouts, but other numbers of replicas. The larger one then holds more hanging
+/// requests, which the other rejects, and is no worse for it.
+fn differ_in_room_only(sides: [&Candidate; 2]) -> bool {
+    let [Some(old), Some(new)] = sides.map(Candidate::scenario) else { return false };
+    let replicas = |own: &Scenario| Vec::from_iter(own.services.values().map(|service| service.replica_count()));
+    replicas(old) != replicas(new) && timeouts(old) == timeouts(new)
 }

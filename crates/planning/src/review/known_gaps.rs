@@ -24,15 +24,17 @@ const TOPICS: [&str; 5] = [
 /// Adds each of the `gaps` of an imported service to `review` as a doubt, or as a note if it is unrelated or `accepted`.
 pub(super) fn weigh(gaps: &[String], accepted: &BTreeMap<String, String>, review: &mut Review) {
     let open = review.changes.iter().filter(|own| own.is_modelled && !own.change.raises_resources());
-    let open = Vec::from_iter(open.map(|own| topics(&own.change.object, &own.change.field)));
+    let open = Vec::from_iter(open.map(|own| (&own.change.object, topics(&own.change.object, &own.change.field))));
     let mut unrelated = 0;
     for gap in gaps {
         // The message is "introduction: position: object: field = value (reason)".
         let mut parts = gap.splitn(4, ": ").skip(2);
         let (object, field) = (parts.next().unwrap_or_default(), parts.next());
         let own = field.map(|field| topics(object, field.split(" (").next().unwrap_or(field))).unwrap_or_default();
-        let is_related =
-            |change: &Vec<usize>| change.is_empty() || own.is_empty() || own.iter().any(|topic| change.contains(topic));
+        let is_related = |(changed, change): &(&String, Vec<usize>)| {
+            let is_same_topic = change.is_empty() || own.is_empty() || own.iter().any(|topic| change.contains(topic));
+            is_same_topic && !are_other_workloads(changed, object)
+        };
         // The old version is deployed, so the objects that it refers to exist, even if they are not in the files.
         let is_reference = ["import it if it exists", "unless it exists"].iter().any(|words| gap.contains(words));
         let counts = !is_reference && open.iter().any(is_related);
@@ -48,6 +50,14 @@ pub(super) fn weigh(gaps: &[String], accepted: &BTreeMap<String, String>, review
     let note =
         format!("Unchanged settings that are not modelled, and concern other topics than the change: {unrelated}.");
     review.notes.extend((unrelated > 0).then(|| format!("{note} `gameday audit` lists them.")));
+}
+
+/// Whether a `changed` object, such as `Deployment web`, and the object of a gap are two different workloads.
+fn are_other_workloads(changed: &str, of_gap: &str) -> bool {
+    let is_workload =
+        |own: &&str| ["Deployment ", "StatefulSet ", "DaemonSet "].iter().any(|kind| own.starts_with(kind));
+    // In a gap, the name may end in its namespace.
+    [changed, of_gap].iter().all(is_workload) && !of_gap.starts_with(changed)
 }
 
 /// The indices of the topics of a `field`. The names of the `object` and of a container say nothing about them.

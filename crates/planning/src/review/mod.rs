@@ -23,6 +23,7 @@ mod scenario_versions;
 mod scope;
 mod sensitivity;
 mod shared_conditions;
+mod smaller_margins;
 mod stages;
 mod trade_offs;
 mod traffic_split;
@@ -41,6 +42,7 @@ pub use self::results::{
     Review, ReviewedChange, ReviewedTarget, Verdict,
 };
 pub use self::scenario_versions::Side;
+use self::scenario_versions::{Flaw, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Error, Runner, TrialRunner};
 
@@ -109,9 +111,13 @@ impl Proposal {
         let mut review = Review::default();
         let snapshots = self.base.snapshot().zip(self.head.snapshot());
         for change in snapshots.map(|(old, new)| Comparison::new(old, new).changes().to_vec()).unwrap_or_default() {
-            let reason =
-                change.omitted.clone().or_else(|| blind_spots::of_change(&change, false, &[]).map(str::to_owned));
+            let reason = blind_spots::reason(&change, false, &[]);
             review.changes.push(ReviewedChange::new(change, false, reason));
+        }
+        if let (Ok(old), Ok(new)) = (self.base.version(), self.head.version()) {
+            let certain = new_flaws(&new.mistakes, &old.mistakes).into_iter().filter(|own| !own.may_exist_elsewhere);
+            let mistake = |flaw: &Flaw| Mistake::new(self.head.position(flaw), flaw.message.clone(), Vec::new());
+            review.mistakes.extend(certain.map(mistake));
         }
         review.doubts = self.case().unfollowed_changes();
         verdict::conclude(review, &self.target, &self.accepted)

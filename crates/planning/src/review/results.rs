@@ -34,6 +34,9 @@ pub struct Review {
     pub targets: Vec<ReviewedTarget>,
     /// The files that differ between the versions. Only the command line fills this in.
     pub files: Vec<ChangedFile>,
+    /// What must hold for the changes with these indices to be safe. The verdict turns these into doubts.
+    #[serde(skip)]
+    pub(super) conditions: Vec<(String, Vec<usize>)>,
 }
 
 /// A deployment whose two versions were compared.

@@ -20,7 +20,7 @@ use super::scope::Scope;
 use super::sensitivity::Pair;
 use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
-use super::{Case, known_gaps, trade_offs};
+use super::{Case, blind_spots, known_gaps, trade_offs};
 use crate::load_scaling::rounded;
 use crate::variant_results::{Trial, check_name};
 use crate::variant_runner::{Halt, TrialRunner};
@@ -71,24 +71,30 @@ impl<'a> ReviewStages<'a> {
     }
 
     pub(super) fn fill(mut self, review: &mut Review) -> Result<(), Halt> {
-        let drills = self.plan(review)?;
+        let mut drills = self.plan(review)?;
         let mut differences = Vec::new();
         let searched = self.search(&drills, &mut differences, review);
         let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
         found.order_by(|(a, _), (b, _)| a.effect.cmp(&b.effect).then(b.size().abs().total_cmp(&a.size().abs())));
         let mut differences: Vec<Difference>;
         (differences, review.findings) = found.into_iter().unzip();
-        searched?;
-        self.add_blocked_updates(&drills, review)?;
-        if self.case.is_quick && differences.iter().all(|own| own.effect != Effect::Worse) {
+        let blamed = searched.and_then(|()| self.blame(&drills, &differences, review));
+        // Even in a review that is stopped early, a loss beside a larger gain is no regression.
+        if !blamed.inspect_err(|_| trade_offs::weigh(&differences, review))? {
             return Ok(());
         }
-        for (difference, finding) in differences.iter().zip(&mut review.findings) {
-            (finding.changes, finding.confirmed_by) =
-                self.intermediates.blame(&self.comparison, self.modelled, difference)?;
+        let is_artefact = |blamed: &[usize]| {
+            !blamed.is_empty() && blamed.iter().all(|at| blind_spots::changes_guesses(&review.changes[*at].change))
+        };
+        let (count, found) = (differences.len(), differences.into_iter().zip(std::mem::take(&mut review.findings)));
+        (differences, review.findings) = found.filter(|(_, finding)| !is_artefact(&finding.changes)).unzip();
+        if differences.len() < count {
+            // Other values of the guesses would show the same artefacts again.
+            drills.clear();
         }
-        self.masked(&mut differences, review)?;
+        let unmasked = self.masked(&mut differences, review);
         trade_offs::weigh(&differences, review);
+        unmasked?;
         known_gaps::weigh(&self.gaps, self.case.accepted, review);
         for (difference, finding) in differences.iter().zip(&mut review.findings) {
             let is_wanted = finding.effect == Effect::Worse && !finding.changes.is_empty();
@@ -98,6 +104,19 @@ impl<'a> ReviewStages<'a> {
             }
         }
         self.guesses(&drills, &differences, review)
+    }
+
+    /// Finds the changes behind each difference. Returns false if the review is quick and needs no more.
+    fn blame(&self, drills: &[Drill], differences: &[Difference], review: &mut Review) -> Result<bool, Halt> {
+        self.add_blocked_updates(drills, review)?;
+        if self.case.is_quick && differences.iter().all(|own| own.effect != Effect::Worse) {
+            return Ok(false);
+        }
+        for (difference, finding) in differences.iter().zip(&mut review.findings) {
+            (finding.changes, finding.confirmed_by) =
+                self.intermediates.blame(&self.comparison, self.modelled, difference)?;
+        }
+        Ok(true)
     }
 
     /// Adds a mistake for each update that the old pods block, although a rollout within the new version works. No
@@ -125,7 +144,10 @@ impl<'a> ReviewStages<'a> {
         for difference in differences.iter().filter(|difference| difference.effect == Effect::Worse) {
             drills.extend((!drills.contains(&difference.drill)).then(|| difference.drill.clone()));
         }
-        let is_blamed = |index: &usize| review.findings.iter().any(|finding| finding.changes.contains(index));
+        let is_blamed = |index: &usize| {
+            review.findings.iter().any(|finding| finding.changes.contains(index))
+                || blind_spots::changes_guesses(&review.changes[*index].change)
+        };
         let suspects: Vec<usize> =
             self.modelled.iter().copied().filter(|index| !drills.is_empty() && !is_blamed(index)).collect();
         for index in suspects {
@@ -247,15 +269,15 @@ impl<'a> ReviewStages<'a> {
         Ok(())
     }
 
-    /// Whether `measure` is the check of requests that the import has invented for a pod without a port, which the new
-    /// version removes. The removal is a doubt already.
+    /// Whether `measure` is the check of requests that the import has invented for a service, which the new version
+    /// removes. The removal is a doubt already.
     fn is_invented(&self, measure: &Measure) -> bool {
         let (Measure::Check(check), Some(base)) = (measure, self.case.base.snapshot()) else { return false };
         let [old, new] = self.scenarios;
         let mut gone = old.workloads.iter().filter(|(name, _)| !new.workloads.contains_key(*name));
         gone.any(|(name, workload)| {
-            check.starts_with(&format!("{name} "))
-                && workload.targets().iter().all(|(_, to)| base.has_no_port(split_reference(to).0))
+            let has_no_port = || workload.targets().iter().all(|(_, to)| base.has_no_port(split_reference(to).0));
+            check.starts_with(&format!("{name} ")) && (self.case.assumptions.is_none() || has_no_port())
         })
     }
 

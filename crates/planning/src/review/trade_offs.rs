@@ -52,6 +52,10 @@ fn is_of_bad_release(difference: &Difference) -> bool {
     matches!(difference.drill.kind, Kind::Fails | Kind::Crashes)
 }
 
+fn weighted_size(difference: &Difference) -> f64 {
+    difference.size() * if is_of_bad_release(difference) { BAD_RELEASE_WEIGHT } else { 1.0 }
+}
+
 /// Marks the regressions of a change that is better as a whole as trade-offs. The review gets a doubt, unless each loss is
 /// the small price of a gain.
 pub(super) fn weigh(differences: &[Difference], review: &mut Review) {
@@ -61,8 +65,7 @@ pub(super) fn weigh(differences: &[Difference], review: &mut Review) {
     let mut balance = BTreeMap::<Rank, f64>::new();
     // What applying one change alone has shown is no difference between the two versions.
     for (own, _) in losses.iter().chain(&gains).filter(|(own, _)| !own.is_partial) {
-        *balance.entry(rank(own)).or_default() +=
-            own.size() * if is_of_bad_release(own) { BAD_RELEASE_WEIGHT } else { 1.0 };
+        *balance.entry(rank(own)).or_default() += weighted_size(own);
     }
     let Some((decisive, _)) = balance.into_iter().find(|(_, sum)| *sum != 0.0).filter(|(_, sum)| *sum < 0.0) else {
         return;
@@ -70,7 +73,7 @@ pub(super) fn weigh(differences: &[Difference], review: &mut Review) {
     let counted = |own: &&(&Difference, &Finding)| !is_of_bad_release(own.0);
     let saved: f64 =
         gains.iter().filter(counted).filter(|(own, _)| rank(own) == Rank::Requests).map(|(own, _)| -own.size()).sum();
-    let lost: f64 = losses.iter().map(|(own, _)| own.size()).sum();
+    let lost: f64 = losses.iter().map(|(own, _)| weighted_size(own)).sum();
     let is_price = |(loss, finding): &(&Difference, &Finding)| {
         let has_gain = |change: &usize| gains.iter().filter(counted).any(|(_, gain)| gain.changes.contains(change));
         matches!(rank(loss), Rank::Requests | Rank::RequestsInReleaseWithErrors)

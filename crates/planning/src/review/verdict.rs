@@ -24,7 +24,11 @@ pub(super) fn conclude(mut review: Review, target: &str, accepted: &BTreeMap<Str
     let is_noisy = review.findings.iter().any(|own| own.effect == Effect::Undecided && !is_excused(own));
     let is_open = |guess: &&DecisiveGuess| guess.change.is_none_or(|at| review.changes[at].accepted.is_none());
     let break_evens = Vec::from_iter(decisive.iter().filter(is_open).map(|guess| break_even(guess, &review.changes)));
-    review.doubts.splice(0..0, break_evens);
+    // A condition helps more than any other doubt, but not beside a regression.
+    let conditions = std::mem::take(&mut review.conditions).into_iter().filter(|_| !review.is_regression());
+    let conditions =
+        Vec::from_iter(conditions.filter_map(|(text, causes)| unless_accepted(text, &causes, &review.changes)));
+    review.doubts.splice(0..0, break_evens.into_iter().chain(conditions));
     let unmodelled = review.changes.iter().any(|change| change.reason.is_some() && change.accepted.is_none());
     let doubts = [
         (review.stopped_early, "The work was stopped early, so the review is incomplete."),
@@ -34,6 +38,18 @@ pub(super) fn conclude(mut review: Review, target: &str, accepted: &BTreeMap<Str
     review.doubts.extend(doubts.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()));
     review.decide();
     review
+}
+
+/// A `condition` with the id of the first of its `causes` that is not accepted. `None` if all are. Without a single cause,
+/// all modelled changes count.
+fn unless_accepted(condition: String, causes: &[usize], changes: &[ReviewedChange]) -> Option<String> {
+    let counts = |(at, own): &(usize, &ReviewedChange)| causes.contains(at) || causes.is_empty() && own.is_modelled;
+    let mut all = changes.iter().enumerate().filter(counts).peekable();
+    if all.peek().is_none() {
+        return Some(condition);
+    }
+    let (_, open) = all.find(|(_, own)| own.accepted.is_none())?;
+    Some(format!("{condition} If that is no risk, give {} a reason under `accepted` in gameday.ron.", open.id))
 }
 
 /// Names each change, and marks the regressions for which only accepted changes are responsible.
@@ -58,9 +74,12 @@ fn accept(review: &mut Review, target: &str, accepted: &BTreeMap<String, String>
 }
 
 impl Review {
+    fn is_regression(&self) -> bool {
+        self.findings.iter().any(|own| own.effect == Effect::Worse) || self.mistakes.iter().any(|own| !own.is_accepted)
+    }
+
     fn decide(&mut self) {
-        let is_worse = self.findings.iter().any(|own| own.effect == Effect::Worse);
-        self.verdict = match is_worse || self.mistakes.iter().any(|own| !own.is_accepted) {
+        self.verdict = match self.is_regression() {
             true => Verdict::Regression,
             false if self.doubts.is_empty() => Verdict::NoRegression,
             false => Verdict::Inconclusive,
