@@ -100,7 +100,7 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
             .to_owned(),
             "inconclusive",
         ),
-        (String::new(), "          imagePullPolicy: Always\n".to_owned(), "no_regression"),
+        (String::new(), "          imagePullPolicy: \"Always\"# Without a space.\n".to_owned(), "no_regression"),
         (String::new(), "          args: [--colour, blue]\n".to_owned(), "no_regression"),
         (map("title = a"), map("title = b"), "no_regression"),
         (block("a"), block("b"), "no_regression"),

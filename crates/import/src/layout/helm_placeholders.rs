@@ -16,8 +16,8 @@ const PLACEHOLDER: &str = "placeholder";
 /// The arguments of `--set` that stand in for the values of a pipeline, and what a rendering with those lacks. `None` if
 /// there are none.
 ///
-/// An image, an address or a credential that a pipeline sets gets a placeholder, and so does a value that a template
-/// encodes with `b64enc`. Of a pipeline's own values, only `true` and `false` are used, because any other could be a secret.
+/// An image, an address or a credential that a pipeline sets gets a placeholder, and so does a secret of the
+/// chart's templates. Of a pipeline's own values, only `true` and `false` are used, because any other could be a secret.
 /// Nothing replaces a value that `release`, the chart in `folder` or a dependency may set, which would hide a change of it.
 pub(super) fn options(folder: &Path, release: &Release, disk: &Disk) -> Option<(Vec<String>, Unfollowed)> {
     let given = release.merged_values(folder, disk);
@@ -28,7 +28,7 @@ pub(super) fn options(folder: &Path, release: &Release, disk: &Disk) -> Option<(
         let is_plain = !key.is_empty() && key.chars().all(|own| own.is_ascii_alphanumeric() || "._-".contains(own));
         is_plain && given.at(key).is_null() && release.options.iter().all(|(_, own)| !own.contains(key))
     };
-    let mut values = BTreeMap::from_iter(encoded(folder, disk).map(|key| (key, PLACEHOLDER.to_owned())));
+    let mut values = BTreeMap::from_iter(secrets(folder, disk).map(|key| (key, PLACEHOLDER.to_owned())));
     let mut supplied = BTreeSet::new();
     for (command, assignments) in pipelines::installations(folder, disk) {
         let is_of_chart = command.contains(file_name(&real(folder)));
@@ -50,14 +50,15 @@ pub(super) fn options(folder: &Path, release: &Release, disk: &Disk) -> Option<(
     (!options.is_empty()).then(|| (options, Unfollowed::missing(what, &unexplained.join(" "))))
 }
 
-/// The keys of the values that the templates of the chart in `folder` encode with `b64enc`, in alphabetical order.
-fn encoded(folder: &Path, disk: &Disk) -> impl Iterator<Item = String> {
-    let pattern =
-        Regex::new(r"\.Values\.([\w.]+)\s*\|\s*b64enc|b64enc\s+\$?\.Values\.([\w.]+)").expect("a valid pattern");
+/// The keys of the values without a default that the chart in `folder` encodes with `b64enc`, or requires for a Secret.
+fn secrets(folder: &Path, disk: &Disk) -> impl Iterator<Item = String> {
+    let pattern = Regex::new(r"\.Values\.([\w.]+)").expect("a valid pattern");
     let mut keys = BTreeSet::new();
     for text in disk.tree(&folder.join("templates")).iter().flatten().filter_map(|file| disk.text(file).ok()) {
-        let found = pattern.captures_iter(&text).filter_map(|found| found.get(1).or(found.get(2)));
-        keys.extend(found.map(|key| key.as_str().to_owned()));
+        let is_secret =
+            |line: &&str| line.contains("b64enc") || text.contains("kind: Secret") && line.contains("required ");
+        let lines = text.lines().filter(is_secret).filter(|line| !line.contains("default "));
+        keys.extend(lines.flat_map(|line| pattern.captures_iter(line)).map(|found| found[1].to_owned()));
     }
     keys.into_iter()
 }

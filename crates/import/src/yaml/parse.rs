@@ -15,6 +15,8 @@ const DEPTH_MAX: usize = 128;
 const EXPANDED_MAX: usize = 100 << 20;
 /// The maximum number of values per file, not counting keys and discarded values. Each takes about 150 bytes.
 const VALUES_MAX: usize = 8_000_000;
+/// The most times that a file is repaired and parsed again.
+const REPAIRS_MAX: usize = 20;
 /// Keys whose large values no reader needs: the API server's bookkeeping, and the schemas of custom resources.
 const DISCARDED: [&str; 3] = ["managedFields", "openAPIV3Schema", "kubectl.kubernetes.io/last-applied-configuration"];
 
@@ -30,10 +32,27 @@ pub(crate) fn repeated_key(text: &str) -> Option<ParseError> {
 
 fn parse(file: &str, text: &str) -> Result<(Vec<Node>, Option<ParseError>), ParseError> {
     let text = text.trim_start_matches('\u{feff}');
-    parse_as_given(file, text).or_else(|error| match indent_block_indicators(&quote_variables(text)) {
-        repaired if repaired != text => parse_as_given(file, &repaired),
-        _ => Err(error),
-    })
+    let mut result = parse_as_given(file, text);
+    let mut text = Cow::Borrowed(text);
+    for _ in 0..REPAIRS_MAX {
+        let Err(error) = &result else { break };
+        let repaired = space_comment(&text, error).unwrap_or_else(|| indent_block_indicators(&quote_variables(&text)));
+        if repaired == text {
+            break;
+        }
+        result = parse_as_given(file, &repaired);
+        text = Cow::Owned(repaired);
+    }
+    result
+}
+
+/// Puts a space before the comment that `error` is about, as in `"a"# b`. kubectl, Helm and Kustomize need none.
+fn space_comment(text: &str, error: &ParseError) -> Option<String> {
+    let column = error.message.strip_prefix("comments must be separated")?.rsplit(' ').next()?;
+    let column = column.trim_end_matches(')').parse::<usize>().ok()?.checked_sub(1)?;
+    let start: usize = text.split_inclusive('\n').take(error.line.saturating_sub(1) as usize).map(str::len).sum();
+    let (offset, _) = text[start..].char_indices().nth(column).filter(|(_, letter)| *letter == '#')?;
+    Some(format!("{} {}", &text[..start + offset], &text[start + offset..]))
 }
 
 /// Indents each `|` or `>` that stands alone, directly below the start of its key. YAML 1.2 requires that, but the parser of
