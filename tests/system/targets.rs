@@ -399,7 +399,7 @@ fn flux_refuses_a_repeated_key_that_kubectl_accepts() {
 
 #[test]
 fn a_chart_is_rendered_without_the_secrets_of_its_pipeline() {
-    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata:\n  key: {{ .Values.key | b64enc }}\n";
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata:\n  key: {{ required \"no key\" .Values.key | toString | b64enc }}\n";
     let Some(scratch) = with_chart(&[("charts/web/templates/secret.yaml", secret)]) else { return };
     scratch.replace("charts/web/values.yaml", "5", "3");
     scratch.commit();
@@ -547,4 +547,12 @@ fn an_overlay_is_rendered_without_its_absent_or_encrypted_secrets() {
     scratch.commit();
     scratch.replace("prod/kustomization.yaml", "[.env]", "[.env, typo.env]");
     assert_inconclusive(&scratch, "absent or encrypted");
+}
+
+#[test]
+fn a_number_that_loses_its_quotes_is_found_among_several_targets() {
+    let quoted = web(3) + "          env: [{name: PAGE, value: '5'}]\n";
+    let scratch = Scratch::repository(&[("envs/prod/web.yaml", &quoted), ("envs/dev/web.yaml", &quoted)]);
+    scratch.replace("envs/prod/web.yaml", "'5'", "5");
+    assert!(scratch.json(4, "review --base main .")["mistakes"].to_string().contains("must be a string"));
 }

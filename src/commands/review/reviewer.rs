@@ -214,7 +214,11 @@ impl<'a> Reviewer<'a> {
         [is_only, is_named]: [bool; 2],
     ) -> Result<Option<Review>, Failure> {
         let target = newest(pair);
-        if !is_only && old.unfollowed_changes(&new).is_empty() {
+        // A value that loses its quotes is no change, but can be a new mistake.
+        let mistakes = |side: &Snapshot| {
+            side.imported.draft("").omissions().iter().filter(|omission| omission.is_mistake()).count()
+        };
+        if !is_only && old.unfollowed_changes(&new).is_empty() && mistakes(&new) <= mistakes(&old) {
             let comparison = Comparison::new(&old, &new);
             let changes = comparison
                 .changes()

@@ -90,6 +90,8 @@ fn a_job_that_kubernetes_rejects_is_a_regression_and_its_repair_passes() {
         with_shop(&edited(job, "image: job", &format!("image: job, resources: {{limits: {{memory: {size}}}}}")))
     };
     assert_eq!(review(&scratch(), &limited("2Gi"), &limited("1Gi"), "").1["verdict"], "inconclusive");
+    let retired = with_shop(&edited(job, "batch/v1", "batch/v1beta1"));
+    assert_eq!(review(&scratch(), &with_shop(job), &retired, "").1["verdict"], "inconclusive");
     assert_eq!(review(&scratch(), &with_shop(&mounting), &with_shop(job), "").1["verdict"], "no_regression");
 }
 

@@ -13,6 +13,9 @@ const RENAMES_MAX: usize = 40_000;
 /// A removed and an added object count as a rename only if they have at least this many values for each difference.
 /// With 3, at most a third of their values may differ.
 const RENAME_VALUES_PER_DIFFERENCE: usize = 3;
+/// The API versions of common objects that Kubernetes has removed. Source: its Deprecated API Migration Guide.
+const RETIRED_VERSIONS: &str = "extensions/v1beta1 apps/v1beta1 apps/v1beta2 networking.k8s.io/v1beta1 batch/v1beta1 \
+    policy/v1beta1 autoscaling/v2beta1 autoscaling/v2beta2 rbac.authorization.k8s.io/v1beta1";
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
 #[derive(Debug)]
@@ -162,7 +165,11 @@ fn unsimulated(document: &Node, difference: &Difference<'_>) -> Option<&'static 
         && document.word("globalDefault") == Some("true")
         && ["", "globalDefault", "value"].contains(&difference.field().as_str())
         && difference.new.is_some();
+    let is_retired = ["", "apiVersion"].contains(&difference.field().as_str())
+        && difference.new.is_some()
+        && document.word("apiVersion").is_some_and(|version| RETIRED_VERSIONS.split(' ').any(|own| own == version));
     match is_default_priority {
+        _ if is_retired => Some("no Kubernetes since 1.26 serves this API version"),
         true => Some("running pods keep their priority, so any new pod can preempt them on a full cluster"),
         false => {
             relevance::resizes_heap(kind, difference).then_some("the simulation does not use the size of the heap")
