@@ -8,6 +8,8 @@ use super::renames::Rename;
 /// The kinds of Kubernetes objects that receive or route incoming traffic.
 const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRPCRoute", "Route", "VirtualService"];
 const WORKLOADS: [&str; 2] = ["Deployment", "StatefulSet"];
+/// The endings of the fields that limit the runs of a Job.
+const RUN_LIMITS: [&str; 4] = ["DeadlineSeconds", "concurrencyPolicy", "backoffLimit", "restartPolicy"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
@@ -28,7 +30,15 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
     let is_removed = change.action == Action::Removed;
     let is_renamed = change.field == "metadata.name";
     let is_request = change.field.ends_with(".resources") || change.field.contains(".resources.requests");
+    let limits_runs = RUN_LIMITS.iter().any(|ending| change.field.ends_with(ending));
+    let names_server = change.field.to_lowercase().ends_with("address");
     match (kind, section) {
+        ("Job" | "CronJob", _) if limits_runs && change.action != Action::Added && !is_modelled => {
+            Some("it decides what happens when a run fails or hangs, which is not simulated")
+        }
+        ("ScaledObject" | "AnalysisTemplate", _) if names_server && change.action == Action::Changed => {
+            Some("it is safe only if this server answers the queries")
+        }
         ("Job" | "CronJob", _) => {
             change.lowers_resources().then_some("it is safe only if the job needs no more than that")
         }

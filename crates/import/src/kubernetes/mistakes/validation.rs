@@ -19,6 +19,10 @@ const LIKELY_MILLICORES: std::ops::RangeInclusive<u16> = 100..=1_000;
 const ROUND_MILLICORES: u16 = 50;
 /// The controller appends 11 characters to the name of a CronJob, and that of a Job has at most 63.
 const CRON_JOB_NAME_MAX: usize = 52;
+/// The fields in the `spec` of a CronJob and of a Job that are easy to put at the wrong one of their five levels.
+const CRON_JOB_FIELDS: &str = "schedule timeZone startingDeadlineSeconds concurrencyPolicy suspend \
+    successfulJobsHistoryLimit failedJobsHistoryLimit";
+const JOB_FIELDS: &str = "parallelism completions activeDeadlineSeconds backoffLimit ttlSecondsAfterFinished suspend";
 
 impl Findings {
     pub(super) fn reject(&mut self, node: &Node, reason: &str) {
@@ -128,6 +132,24 @@ pub(super) fn job(object: &Object<'_>, template: &Node, found: &mut Findings) {
         _ => found.reject(template.key("spec"), "`restartPolicy` must be Never or OnFailure"),
     }
     let is_cron_job = object.kind() == "CronJob";
+    let spec = object.node.key("spec");
+    let mut levels = vec![(template, "metadata spec"), (template.key("spec"), "activeDeadlineSeconds")];
+    match is_cron_job {
+        true => levels.extend([
+            (spec, CRON_JOB_FIELDS),
+            (spec.key("jobTemplate"), ""),
+            (spec.at("jobTemplate.spec"), JOB_FIELDS),
+        ]),
+        false => levels.push((spec, JOB_FIELDS)),
+    }
+    let has = |fields: &str, key: &str| fields.split_whitespace().any(|own| own == key);
+    for (level, allowed) in levels {
+        for (key, node) in level.entries().unwrap_or_default() {
+            if (has(CRON_JOB_FIELDS, key) || has(JOB_FIELDS, key)) && !has(allowed, key) {
+                found.add(node, "the field belongs at another level, so Kubernetes rejects or ignores it");
+            }
+        }
+    }
     found.name(object.node.at("metadata.name"), if is_cron_job { CRON_JOB_NAME_MAX } else { 63 }, ".");
     let schedule = object.node.at("spec.schedule").peek().unwrap_or_default();
     if let Some(fault) = cron_schedules::fault(schedule).filter(|_| is_cron_job && !is_placeholder(schedule)) {
