@@ -49,6 +49,7 @@ mod reader_state;
 mod referenced_files;
 mod ron_output;
 mod scenario;
+mod setting_names;
 mod stages;
 pub mod summary;
 mod system;

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
-use super::relevance::names_setting;
 use super::revert::Edit;
 use super::{Action, Change};
 use crate::field_accounting::Omission;
+use crate::setting_names::names_setting;
 
 /// The maximum length of a word that is shown as a setting's name.
 const NAME_MAX: usize = 40;

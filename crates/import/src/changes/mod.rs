@@ -8,7 +8,7 @@ mod equivalence;
 mod helm_and_kustomize_origins;
 mod line_diff;
 mod object_diff;
-pub(crate) mod relevance;
+mod relevance;
 mod revert;
 mod yaml_field_diff;
 

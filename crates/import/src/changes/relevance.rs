@@ -5,23 +5,16 @@
 use std::collections::BTreeSet;
 
 use super::yaml_field_diff::{Difference, Step};
+use crate::setting_names::{SETTINGS, mentions, names_setting};
 use crate::yaml::{Node, Value, write};
 use crate::{Omission, System};
 
-/// The beginnings of the words that name a resilience setting anywhere.
-const SETTINGS: &str = "timeout deadline retry retries backoff attempts pool limit ratelimit throttl concurren worker thread \
-    processes conns connections maxconn backlog prefetch circuit breaker bulkhead keepalive grace shutdown drain harakiri \
-    memory maxmemory mem heap xmx xms maxram cpu gomax gomemlimit replica instances partitions insync acks autocommit autoscal \
-    maxrequests inflight maxchildren maxclients queuesize upstream failover evict disruption health probe weight delay sticky affinity";
-/// Those that name one in the fields of an object, outside its application settings.
+/// The words that name a resilience setting in the fields of an object, outside its application settings.
 const FIELDS: &str = "lifecycle strategy toleration topology priority resources selector port restart persistentvolumeclaim \
     sizelimit minready scale backend namespace updatepolicy hostnetwork nodename paused suspend failurepolicy";
 /// The fields that hold application settings.
 const APPLICATION: [&str; 9] =
     ["env", "envFrom", "environment", "args", "command", "entrypoint", "data", "stringData", "annotations"];
-/// The endings of the names of variables that hold an address, a name or a credential.
-const IDENTIFIERS: &str =
-    "url uri host hostname port name id key token secret password user username path dir arn bucket";
 /// The options that limit the heap of Java or Node.js.
 const HEAP_OPTIONS: [&str; 3] = ["-Xmx", "-XX:MaxRAM", "--max-old-space-size"];
 /// The kinds that serve no request and route none.
@@ -32,39 +25,6 @@ const ASIDE_WORDS: &str = "secret monitor scrape alert dashboard issuer";
 
 fn is_aside(kind: &str) -> bool {
     ASIDE.split_whitespace().any(|own| own == kind) || kind != "Secret" && mentions(kind, ASIDE_WORDS)
-}
-
-/// The words of `text`, in lower case. `maxIdleConns` and `MAX_IDLE_CONNS` both have three.
-fn words(text: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    let mut is_after_lower = false;
-    for letter in text.chars() {
-        spaced.extend((letter.is_uppercase() && is_after_lower).then_some(' '));
-        spaced.push(if letter.is_alphabetic() { letter.to_ascii_lowercase() } else { ' ' });
-        is_after_lower = letter.is_lowercase();
-    }
-    spaced.split_whitespace().map(str::to_owned).collect()
-}
-
-/// Whether a word of `text`, alone or joined with those after it, begins with one of `stems`. A stem of three letters must
-/// be the whole word.
-fn mentions(text: &str, stems: &str) -> bool {
-    let words = words(text);
-    (0..words.len()).any(|at| {
-        let joined = words[at..words.len().min(at + 3)].concat();
-        stems.split_whitespace().any(|stem| if stem.len() <= 3 { words[at] == stem } else { joined.starts_with(stem) })
-    })
-}
-
-/// Whether `text` is the name of something that holds an address, a name or a credential.
-pub(crate) fn is_identifier(text: &str) -> bool {
-    !text.contains(char::is_whitespace)
-        && words(text).last().is_some_and(|last| IDENTIFIERS.split_whitespace().any(|own| own == last))
-}
-
-/// Whether a line of a file, or the name of a variable or an option, names a resilience setting.
-pub(crate) fn names_setting(text: &str) -> bool {
-    !is_identifier(text) && !text.trim_start().starts_with('#') && mentions(text, SETTINGS)
 }
 
 /// Whether `difference`, in an object of this `kind`, may bear on resilience.

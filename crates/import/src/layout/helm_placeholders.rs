@@ -9,7 +9,7 @@ use super::helm::Chart;
 use super::helm_release::Release;
 use super::paths::{file_name, real};
 use super::{Disk, Unfollowed, pipelines};
-use crate::changes::relevance::names_setting;
+use crate::setting_names::names_setting;
 
 const PLACEHOLDER: &str = "placeholder";
 

@@ -8,7 +8,7 @@ use regex_lite::{Captures, Regex};
 use super::Disk;
 use super::file_discovery::PIPELINES;
 use super::paths::{file_name, repository_of};
-use crate::changes::relevance::is_identifier;
+use crate::setting_names::is_identifier;
 
 /// The folders, at the top of a repository, whose scripts may deploy it.
 const SCRIPT_FOLDERS: [&str; 5] = [".", "bin", "ci", "deploy", "scripts"];

@@ -177,7 +177,8 @@ fn settings_of_a_service_are_reported_unless_they_are_defaults() {
     assert_complete(&with(
         "sessionAffinity: None, internalTrafficPolicy: Cluster, ports: [{ port: 80, protocol: TCP }]",
     ));
-    let reported = with("sessionAffinity: ClientIP, externalTrafficPolicy: Local, ports: [{ port: 80 }]");
+    let reported =
+        with("type: NodePort, sessionAffinity: ClientIP, externalTrafficPolicy: Local, ports: [{ port: 80 }]");
     assert_eq!(omitted(&reported), ["spec.sessionAffinity", "spec.externalTrafficPolicy"]);
 }
 
