@@ -59,24 +59,27 @@ pub fn measured_from(scenario: &Scenario) -> Time {
 pub fn observe(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer<World>, stop: &AtomicBool) -> bool {
     let mut sim = Sim::new(assemble(scenario, inputs, Seed::new(scenario.seed).replication(0)), observer);
     sim.prime(World::start);
-    run_until(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {})
+    run_until(&mut sim, Time::ZERO + scenario.duration, stop, &mut 0, &|_| {})
 }
 
 /// Runs until `end`, calling `report` periodically. Returns false if `stop` was set or the world halted first.
+///
+/// `polls` counts the checks of `stop` in the whole run, so that a run that pauses for every scrape reports too.
 pub(crate) fn run_until<O: Observer<World>>(
     sim: &mut Sim<World, O>,
     end: Time,
     stop: &AtomicBool,
+    polls: &mut u64,
     report: &dyn Fn(&Sim<World, O>),
 ) -> bool {
-    let mut polls = 0;
     while !stop.load(Ordering::Relaxed) {
-        if !sim.run_some(end, WORK_PER_POLL) {
-            return !sim.is_halted();
-        }
-        polls += 1;
-        if polls % POLLS_PER_REPORT == 0 {
+        let has_more = sim.run_some(end, WORK_PER_POLL);
+        *polls += 1;
+        if polls.is_multiple_of(POLLS_PER_REPORT) {
             report(sim);
+        }
+        if !has_more {
+            return !sim.is_halted();
         }
     }
     false

@@ -25,14 +25,17 @@ pub(crate) fn run_watched<O: Observer<World>>(
     stop: &AtomicBool,
     report: &dyn Fn(&MonitoredSim<O>),
 ) -> bool {
+    let polls = &mut 0;
     loop {
-        let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
+        let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, polls, report) };
         let pause = monitor.next();
         let mut server = monitor.server.take().expect("the monitor is restored after each use");
         // Exclude rule evaluations that are due exactly at `pause`, because they must see the scrape at that time.
         let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
         let mut is_reached = false;
-        server.evaluate_beside(limit(sim.now()), &mut || is_reached = run_until(sim, pause.min(end), stop, report));
+        server.evaluate_beside(limit(sim.now()), &mut || {
+            is_reached = run_until(sim, pause.min(end), stop, polls, report)
+        });
         let now = sim.now();
         let (world, (_, monitor, _)) = sim.look();
         let monitor = monitor.as_mut().expect("a run keeps its monitoring");

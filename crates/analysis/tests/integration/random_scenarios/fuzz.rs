@@ -95,6 +95,13 @@ fn check_mutants(seeds: &[u64]) -> Result<(), String> {
 }
 
 #[test]
+fn a_run_with_alert_rules_and_little_traffic_reports_progress_and_can_be_stopped() {
+    let loaded = support::load("alerts-that-sleep", &["replications=1", "duration=1h", "workloads.customers.rate=1/s"]);
+    let stop = StopEarly::default();
+    assert!(run(&loaded.scenario, &loaded.inputs, &stop, &stop.0).interrupted);
+}
+
+#[test]
 fn files_that_exposed_bugs_have_their_expected_outcome() {
     let folder = support::repository().join("tests/mistakes");
     for path in scenario_files(&folder) {
