@@ -91,6 +91,7 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
     let provider =
         "---\n{apiVersion: secrets-store.csi.x-k8s.io/v1, kind: SecretProviderClass, metadata: {name: keys}}\n";
     let heap = |size: &str| format!("          env: [{{name: JAVA_OPTS, value: -Xmx{size}}}]\n");
+    let gpus = |count: u32| format!("          resources: {{limits: {{nvidia.com/gpu: {count}}}}}\n");
     for (old, new, verdict) in [
         (String::new(), "          env: [{name: BANNER_TEXT, value: hello}]\n".to_owned(), "no_regression"),
         (
@@ -114,6 +115,7 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
         (map("pool_size = 20"), map("pool_size = 2"), "inconclusive"),
         (map("pool:\\n  max: 20"), map("pool:\\n  max: 2"), "inconclusive"),
         (foreign("{resources: {storage: 1Gi}}"), foreign("{resources: {storage: 2Gi}}"), "no_regression"),
+        (gpus(1), gpus(4), "inconclusive"),
         (mount.to_owned() + provider, mount.to_owned(), "inconclusive"),
         (foreign("{replicas: 3}"), foreign("{replicas: 1}"), "inconclusive"),
     ] {
@@ -205,4 +207,14 @@ fn the_requests_that_a_second_replica_can_hold_do_not_count_against_it() {
 fn removing_a_service_that_only_guessed_clients_call_is_inconclusive() {
     let both = format!("{}---\n{}", web(3), web(3).replace("web", "docs"));
     assert_eq!(review(&scratch(), &both, &web(3), "").1["verdict"], "inconclusive");
+}
+
+#[test]
+fn a_removed_workload_does_not_keep_other_changes_from_being_tested_with_other_guesses() {
+    let api = web(3).replace("periodSeconds: 2", "periodSeconds: 1").replace("seconds: 5", "seconds: 15");
+    let budget = "---\n{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web},\n  \
+                  spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}}\n";
+    let old = format!("{api}{budget}---\n{}", web(3).replace("web", "docs"));
+    let (_, found) = review(&scratch(), &old, &api, "");
+    assert_eq!(found["guesses"]["decisive"][0]["guess"], "start-up times", "{found:#}");
 }

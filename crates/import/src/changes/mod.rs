@@ -53,10 +53,13 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether the change raises a container's request or limit.
+    /// Whether the change raises a request or limit of CPU, memory or storage. Few nodes have other resources, such as
+    /// GPUs, so more of those can keep a pod from starting.
     #[doc(hidden)]
     pub fn raises_resources(&self) -> bool {
-        self.resources().is_some_and(|(old, new)| new > old)
+        let is_common =
+            [".cpu", ".memory", ".storage", ".ephemeral-storage"].iter().any(|own| self.field.ends_with(own));
+        is_common && self.resources().is_some_and(|(old, new)| new > old)
     }
 
     /// Whether the change lowers a container's request or limit.

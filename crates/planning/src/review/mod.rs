@@ -114,12 +114,11 @@ impl Proposal {
             let reason = blind_spots::reason(&change, false, &[]);
             review.changes.push(ReviewedChange::new(change, false, reason));
         }
-        if let (Ok(old), Ok(new)) = (self.base.version(), self.head.version()) {
-            let certain = new_flaws(&new.mistakes, &old.mistakes).into_iter().filter(|own| !own.may_exist_elsewhere);
-            let mistake = |flaw: &Flaw| Mistake::new(self.head.position(flaw), flaw.message.clone(), Vec::new());
-            review.mistakes.extend(certain.map(mistake));
-        }
         review.doubts = self.case().unfollowed_changes();
+        let [old, new] = [&self.base, &self.head].map(Side::mistakes);
+        let certain = new_flaws(&new, &old).into_iter().filter(|own| !own.may_exist_elsewhere);
+        let mistake = |flaw: &Flaw| Mistake::new(self.head.position(flaw), flaw.message.clone(), Vec::new());
+        review.mistakes.extend(certain.map(mistake));
         verdict::conclude(review, &self.target, &self.accepted)
     }
 

@@ -131,6 +131,21 @@ impl Side {
             Side::Configuration(snapshot) => imported(&snapshot.imported.system),
         }
     }
+
+    /// The configuration mistakes of imported files, which are known even if the files make no valid scenario.
+    pub(super) fn mistakes(&self) -> Vec<Flaw> {
+        let system = self.snapshot().map(|own| &own.imported.system);
+        system.map(|system| mistakes(system, system.draft("review", &[]).omissions())).unwrap_or_default()
+    }
+}
+
+fn is_mistake(omission: &Omission) -> bool {
+    omission.is_mistake() && omission.kind != "document" && !omission.name.is_empty()
+}
+
+fn mistakes(system: &System, omissions: &[Omission]) -> Vec<Flaw> {
+    let omitted = omissions.iter().filter(|own| is_mistake(own)).map(Flaw::from_omission);
+    omitted.chain(system.errors.iter().map(Flaw::from_error)).collect()
 }
 
 fn imported(system: &System) -> Result<Version, Diagnostics> {
@@ -147,13 +162,10 @@ fn imported(system: &System) -> Result<Version, Diagnostics> {
         gaps.members_mut()
             .retain(|gap| gap.get("what").unwrap_or(gap).as_string().is_none_or(|own| !harmless.contains(&own)));
     }
-    let is_mistake =
-        |omission: &&Omission| omission.is_mistake() && omission.kind != "document" && !omission.name.is_empty();
-    let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::from_omission);
     let others =
         draft.omissions().iter().filter(|omission| system.bears_on_resilience(omission) && !is_mistake(omission));
     let omissions = others.map(Flaw::from_omission).collect();
-    Ok(Version { scenario, omissions, mistakes: mistakes.chain(system.errors.iter().map(Flaw::from_error)).collect() })
+    Ok(Version { scenario, omissions, mistakes: mistakes(system, draft.omissions()) })
 }
 
 /// The old and the new version, and the changes between them.

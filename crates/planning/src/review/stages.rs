@@ -71,7 +71,7 @@ impl<'a> ReviewStages<'a> {
     }
 
     pub(super) fn fill(mut self, review: &mut Review) -> Result<(), Halt> {
-        let mut drills = self.plan(review)?;
+        let drills = self.plan(review)?;
         let mut differences = Vec::new();
         let searched = self.search(&drills, &mut differences, review);
         let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
@@ -86,12 +86,8 @@ impl<'a> ReviewStages<'a> {
         let is_artefact = |blamed: &[usize]| {
             !blamed.is_empty() && blamed.iter().all(|at| blind_spots::changes_guesses(&review.changes[*at].change))
         };
-        let (count, found) = (differences.len(), differences.into_iter().zip(std::mem::take(&mut review.findings)));
+        let found = differences.into_iter().zip(std::mem::take(&mut review.findings));
         (differences, review.findings) = found.filter(|(_, finding)| !is_artefact(&finding.changes)).unzip();
-        if differences.len() < count {
-            // Other values of the guesses would show the same artefacts again.
-            drills.clear();
-        }
         let unmasked = self.masked(&mut differences, review);
         trade_offs::weigh(&differences, review);
         unmasked?;
@@ -373,7 +369,24 @@ impl<'a> ReviewStages<'a> {
                 && differences.iter().all(|difference| difference.drill != **drill)
         };
         let open: Vec<Drill> = drills.iter().filter(is_open).cloned().collect();
-        whole.find_hidden_regressions(&open, report)
+        // A change that alters the guesses would look worse with every value, so the old version gets it too.
+        let is_tested = |at: &usize| !blind_spots::changes_guesses(&review.changes[*at].change);
+        let tested = Vec::from_iter(self.modelled.iter().copied().filter(is_tested));
+        if tested.len() == self.modelled.len() {
+            return whole.find_hidden_regressions(&open, report);
+        }
+        match self.intermediates.without(&tested).filter(|old| old.loaded.is_ok()) {
+            Some(old) if old.is_like(self.sides[1]) => Ok(()),
+            Some(old) => {
+                Pair { sides: [(&old, folders[1]), whole.sides[1]], ..whole }.find_hidden_regressions(&open, report)
+            }
+            None => {
+                let doubt =
+                    "The other changes were tested with one value of each guess. Review the removal on its own.";
+                review.doubts.push(doubt.to_owned());
+                Ok(())
+            }
+        }
     }
 }
 
