@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use language::text::Source;
 use serde_json::Value;
@@ -25,13 +26,20 @@ fn strings(list: &Value) -> impl Iterator<Item = &str> {
     list.as_array().into_iter().flatten().map(|item| item.as_str().unwrap())
 }
 
+/// Calibrates a scenario. Tests that need the same one share it.
 fn import(test: &str, folder: &Path, system: &Value, recordings: &Value) -> Source {
+    static IMPORTS: Mutex<BTreeMap<String, Arc<OnceLock<String>>>> = Mutex::new(BTreeMap::new());
+    let text = Arc::clone(IMPORTS.lock().unwrap().entry(format!("{} {recordings}", folder.display())).or_default());
+    Source::new("x.ron", text.get_or_init(|| calibrate(test, folder, system, recordings)).clone())
+}
+
+fn calibrate(test: &str, folder: &Path, system: &Value, recordings: &Value) -> String {
     let scratch = Scratch::new(&format!("calibration-systems-{test}"), "notes.txt", "");
     let mut command = scratch.command(&["import", "--out", scratch.0.join("x.ron").to_str().unwrap()]);
     command.current_dir(folder).args(strings(&system["configuration"])).args(strings(recordings));
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}: {}", folder.display(), String::from_utf8_lossy(&output.stderr));
-    Source::new("x.ron", scratch.read("x.ron"))
+    scratch.read("x.ron")
 }
 
 /// Returns each metric's name, predicted value and tolerance. The tolerance is absolute for the error rate, and
