@@ -10,6 +10,7 @@ mod line_diff;
 mod object_diff;
 mod relevance;
 mod revert;
+mod sandbox;
 mod yaml_field_diff;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::revert::Edit;
 use super::yaml_field_diff::{self, Difference, Step};
-use super::{Action, Change, apply, equivalence, relevance};
+use super::{Action, Change, apply, equivalence, relevance, sandbox};
 use crate::yaml::{self, Node, Value};
 use crate::{File, field_accounting, kubernetes, stages};
 
@@ -121,6 +121,8 @@ pub(super) fn changes(base: &Documents, head: &Documents, harms: &mut Vec<(usize
             if pair.is_some_and(|index| changes_class([&base.0[index].1, new], &change.field)) {
                 change.omitted = Some("another controller may serve it, with its own address and settings".to_owned());
             }
+            let condition = pair.and_then(|index| sandbox::condition([&base.0[index].1, new], &difference));
+            change.omitted = change.omitted.or(condition.filter(|_| !change.object.is_empty()).map(str::to_owned));
             let harm = pair.and_then(|index| apply::harm([base, head], [&base.0[index].1, new], &difference));
             harms.extend(harm.map(|harm| (found.len(), harm)));
             found.push((change, Edit::Field { document, path: difference.path, old: difference.old.cloned() }));
