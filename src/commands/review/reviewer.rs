@@ -191,7 +191,8 @@ impl<'a> Reviewer<'a> {
                     Ok(_) | Err(LoadError::Empty) => (0, old.expect_err("one version has failed")),
                     Err(error) => (1, error),
                 };
-                if is_only {
+                // A change that repairs the old version must not be blocked.
+                if is_only && side == 1 {
                     return Err(anyhow::Error::from(error).context(SIDES[side]).into());
                 }
                 review.add_doubt(format!(
