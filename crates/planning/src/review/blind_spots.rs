@@ -33,6 +33,12 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
     let limits_runs = RUN_LIMITS.iter().any(|ending| change.field.ends_with(ending));
     let names_server = change.field.to_lowercase().ends_with("address");
     match (kind, section) {
+        (_, "spec") if change.field.contains(".imagePullSecrets") && is_removed => {
+            Some("it is safe only if the nodes can pull the images without it")
+        }
+        ("Ingress", "spec") if change.field.ends_with("].backend") && is_removed => {
+            Some("Kubernetes rejects a path without a backend")
+        }
         ("Job" | "CronJob", _) if limits_runs && change.action != Action::Added && !is_modelled => {
             Some("it decides what happens when a run fails or hangs, which is not simulated")
         }

@@ -1,5 +1,6 @@
 //! Decides whether the change of a file that no target has read may still change what is deployed.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use crate::format::{self, CHART, Format};
@@ -12,7 +13,9 @@ use crate::{kubernetes, yaml};
 /// Whether the file `name`, which differs between the two `roots`, is deployment configuration, or a script whose
 /// deployment settings differ.
 pub fn is_deployment_change(name: &Path, roots: &[PathBuf; 2], disk: &Disk) -> bool {
-    let is_relevant = |root: &&PathBuf| root.join(name).symlink_metadata().is_ok() && !is_aside(name, root);
+    let is_relevant = |root: &&PathBuf| {
+        root.join(name).symlink_metadata().is_ok() && (!is_aside(name, root) || is_pipeline_manifest(name, root, disk))
+    };
     // An encrypted file, or one behind a link, is judged by its name.
     let texts = roots
         .each_ref()
@@ -37,6 +40,16 @@ fn is_aside(name: &Path, root: &Path) -> bool {
         || name.ancestors().skip(1).any(|folder| is_auxiliary(&root.join(folder)))
         || [".md", ".txt", ".rst", ".adoc"].iter().any(|ending| own.ends_with(ending))
         || own.contains("compose") && is_for_tests(&own)
+}
+
+/// Whether the file `name` has Kubernetes objects, and is set aside only for a folder such as `ci`. A pipeline may deploy it.
+fn is_pipeline_manifest(name: &Path, root: &Path, disk: &Disk) -> bool {
+    let is_pipeline =
+        |folder: &OsStr| ["ci", "cicd", "ci-cd", ".ci"].iter().any(|own| folder.eq_ignore_ascii_case(own));
+    let has_objects = |text: &str| text.contains("apiVersion") && !outline(text).objects.is_empty();
+    name.iter().any(is_pipeline)
+        && !is_aside(&PathBuf::from_iter(name.iter().filter(|own| !is_pipeline(own))), root)
+        && disk.text(&root.join(name)).is_ok_and(|text| has_objects(&text))
 }
 
 fn is_configuration(name: &Path, root: &Path, text: &str) -> bool {
