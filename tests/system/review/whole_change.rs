@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{SHOP, edited, review, scratch};
-use crate::support::repository::{HOOK, PROBE, web};
+use crate::support::repository::{HOOK, PROBE, has_tools, web};
 use crate::support::scratch::Scratch;
 
 fn verdicts(old: &str, new: &str) -> [Value; 2] {
@@ -91,6 +91,12 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
     let provider =
         "---\n{apiVersion: secrets-store.csi.x-k8s.io/v1, kind: SecretProviderClass, metadata: {name: keys}}\n";
     let heap = |size: &str| format!("          env: [{{name: JAVA_OPTS, value: -Xmx{size}}}]\n");
+    let ingress = |backend: &str| {
+        format!(
+            "---\n{{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: a}},\n  \
+             spec: {{rules: [{{http: {{paths: [{{path: /, pathType: Prefix{backend}}}]}}}}]}}}}\n"
+        )
+    };
     let gpus = |count: u32| format!("          resources: {{limits: {{nvidia.com/gpu: {count}}}}}\n");
     for (old, new, verdict) in [
         (String::new(), "          env: [{name: BANNER_TEXT, value: hello}]\n".to_owned(), "no_regression"),
@@ -116,6 +122,8 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
         (map("pool:\\n  max: 20"), map("pool:\\n  max: 2"), "inconclusive"),
         (foreign("{resources: {storage: 1Gi}}"), foreign("{resources: {storage: 2Gi}}"), "no_regression"),
         (gpus(1), gpus(4), "inconclusive"),
+        ("      imagePullSecrets: [{name: registry}]\n".to_owned(), String::new(), "inconclusive"),
+        (ingress(", backend: {service: {name: web, port: {number: 8080}}}"), ingress(""), "inconclusive"),
         (mount.to_owned() + provider, mount.to_owned(), "inconclusive"),
         (foreign("{replicas: 3}"), foreign("{replicas: 1}"), "inconclusive"),
     ] {
@@ -217,4 +225,68 @@ fn a_removed_workload_does_not_keep_other_changes_from_being_tested_with_other_g
     let old = format!("{api}{budget}---\n{}", web(3).replace("web", "docs"));
     let (_, found) = review(&scratch(), &old, &api, "");
     assert_eq!(found["guesses"]["decisive"][0]["guess"], "start-up times", "{found:#}");
+}
+
+#[test]
+fn a_chat_bot_is_an_application() {
+    let scratch = Scratch::repository(&[("kubernetes/bot.yaml", &web(3).replace("web", "chat-bot"))]);
+    scratch.replace("kubernetes/bot.yaml", "replicas: 3", "replicas: 1");
+    assert_eq!(scratch.json(4, "review --base main .")["verdict"], "regression");
+}
+
+#[test]
+fn taking_files_or_privileges_from_a_process_has_a_condition() {
+    let context = |fields: &str| format!("          securityContext: {{{fields}}}\n");
+    let volume = "      volumes: [{name: a, emptyDir: {}}]\n";
+    let mounts = |mounts: &str| format!("          volumeMounts: [{mounts}]\n{volume}");
+    let (tmp, cache) = ("{name: a, mountPath: /tmp}", "{name: a, mountPath: /cache, subPath: c}");
+    let has_condition = |old: &str, new: &str| {
+        let (_, found) = review(&scratch(), &(web(3) + old), &(web(3) + new), "");
+        let has_condition = found["changes"].to_string().contains("it is safe only if");
+        assert_eq!(found["verdict"], if has_condition { "inconclusive" } else { "no_regression" }, "{found:#}");
+        has_condition
+    };
+    for (loose, tight) in [
+        (String::new(), context("readOnlyRootFilesystem: true")),
+        (context("capabilities: {drop: [MKNOD]}"), context("capabilities: {drop: [MKNOD, CHOWN]}")),
+        (context("capabilities: {add: [NET_ADMIN]}"), String::new()),
+        (context("privileged: true"), context("privileged: false")),
+        (mounts(&format!("{tmp}, {cache}")), mounts(tmp)),
+        (mounts(tmp), mounts("{name: a, mountPath: /tmp, readOnly: true}")),
+        (volume.to_owned(), volume.replace("emptyDir: {}", "hostPath: {path: /home/a}")),
+    ] {
+        assert!(has_condition(&loose, &tight) && !has_condition(&tight, &loose), "{loose}{tight}");
+    }
+    assert!(has_condition("", &context("runAsUser: 1000")) && has_condition(&context("runAsUser: 1000"), ""));
+    assert!(!has_condition("", &context("readOnlyRootFilesystem: false, allowPrivilegeEscalation: false")));
+    assert!(!has_condition(&mounts(tmp), &mounts(tmp).replace("name: a", "name: b")));
+}
+
+#[test]
+fn a_first_cpu_limit_has_a_condition_because_the_cores_without_it_are_a_guess() {
+    let (_, found) = review(&scratch(), &web(3), &(web(3) + "          resources: {limits: {cpu: 200m}}\n"), "");
+    assert_eq!(found["verdict"], "inconclusive", "{found:#}");
+    assert!(found["doubts"].to_string().contains("never needs more CPU than"), "{found:#}");
+}
+
+#[test]
+fn the_repair_of_a_chart_that_did_not_render_is_not_blocked() {
+    if !has_tools() {
+        return;
+    }
+    let chart = ("chart/Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}");
+    let scratch = Scratch::repository(&[chart, ("chart/templates/web.yaml", &(web(3) + "{{ if }}"))]);
+    scratch.write("chart/templates/web.yaml", &web(3));
+    assert!(scratch.json(0, "review --base main .")["doubts"].to_string().contains("not reviewed in the old version"));
+}
+
+#[test]
+fn a_manifest_in_the_folder_of_the_pipeline_does_not_pass_unread() {
+    let text = web(3);
+    let scratch = Scratch::repository(&["web.yaml", "ci/k8s/api.yaml", "ci/e2e/api.yaml"].map(|file| (file, &*text)));
+    scratch.replace("ci/e2e/api.yaml", "replicas: 3", "replicas: 1");
+    scratch.json(0, "review --base main . --fail-on-inconclusive");
+    scratch.replace("ci/k8s/api.yaml", "replicas: 3", "replicas: 1");
+    let doubts = scratch.json(4, "review --base main . --fail-on-inconclusive")["doubts"].to_string();
+    assert!(doubts.contains("ci/k8s/api.yaml was not read"), "{doubts}");
 }

@@ -271,7 +271,7 @@ fn probes_of(loaded: &Loaded, name: &str) -> String {
     written(loaded, name, "probes").unwrap_or("()".to_owned())
 }
 
-fn is_remote(scenario: &Scenario, component: &str) -> bool {
+pub(super) fn is_remote(scenario: &Scenario, component: &str) -> bool {
     scenario.components.get(component).is_some_and(|own| own.location().is_some())
 }
 

@@ -153,7 +153,7 @@ impl<'a> Pair<'a> {
 }
 
 /// Whether the drill brings the system to a fixed utilisation, whatever the guesses are.
-fn has_own_load(drill: &Drill) -> bool {
+pub(super) fn has_own_load(drill: &Drill) -> bool {
     matches!(&drill.kind, Kind::Surge(surge) | Kind::BusyDrain(surge) if surge.is_guessed)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use gameday_analysis::assessment::UNSCORED;
+use gameday_experiments::drills::Part;
 use gameday_syntax::tree::Item;
 use language::schema::{Scenario, split_reference};
 use sim_core::condition::{Condition, ConditionKind};
@@ -11,13 +12,13 @@ use sim_core::order::Order;
 use sim_core::stats::mean;
 
 use super::comparison::{Difference, DrillComparison};
-use super::drill::{Drill, Kind};
+use super::drill::{Drill, Kind, is_remote};
 use super::guess_ranges::unknowns;
 use super::harm_metrics::Measure;
 use super::regression_attribution::IntermediateVersions;
 use super::results::{Confirmation, Effect, GuessReport, Mistake, Resources, Review};
 use super::scope::Scope;
-use super::sensitivity::Pair;
+use super::sensitivity::{Pair, has_own_load};
 use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use super::{Case, blind_spots, known_gaps, trade_offs};
@@ -89,6 +90,7 @@ impl<'a> ReviewStages<'a> {
         let found = differences.into_iter().zip(std::mem::take(&mut review.findings));
         (differences, review.findings) = found.filter(|(_, finding)| !is_artefact(&finding.changes)).unzip();
         let unmasked = self.masked(&mut differences, review);
+        self.excuse_first_cpu_limits(&mut differences, review);
         trade_offs::weigh(&differences, review);
         unmasked?;
         known_gaps::weigh(&self.gaps, self.case.accepted, review);
@@ -100,6 +102,22 @@ impl<'a> ReviewStages<'a> {
             }
         }
         self.guesses(&drills, &differences, review)
+    }
+
+    /// Leaves it undecided whether a service's first CPU limit is too low for a surge. The surge is sized by the cores
+    /// that the old pods could use, which are a guess.
+    fn excuse_first_cpu_limits(&self, differences: &mut [Difference], review: &mut Review) {
+        let has_limit =
+            |side: usize, name: &str| Some(self.scenarios[side].services.get(name)?.pod.cpu_limit.is_some());
+        let is_first = |own: &Part| [0, 1].map(|side| has_limit(side, own.name())) == [Some(false), Some(true)];
+        for (difference, finding) in differences.iter_mut().zip(&mut review.findings) {
+            let is_due_to_resources =
+                finding.changes.iter().all(|at| review.changes[*at].change.field.contains(".resources"));
+            let is_guessed = has_own_load(&difference.drill) && difference.drill.subject.as_ref().is_some_and(is_first);
+            if difference.effect == Effect::Worse && is_guessed && is_due_to_resources {
+                (difference.effect, finding.effect) = (Effect::Undecided, Effect::Undecided);
+            }
+        }
     }
 
     /// Finds the changes behind each difference. Returns false if the review is quick and needs no more.
@@ -216,6 +234,14 @@ impl<'a> ReviewStages<'a> {
         for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
             if head.is_some_and(|own| own.place_of(name, None).is_none()) {
                 drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
+                review.doubts.push(format!("The change is safe if requests do not depend on {name}, which is new."));
+            }
+        }
+        // So is a component that an import adds, such as the entries of a store. If only new services use it, it adds no risk.
+        for name in new.components.keys().filter(|name| head.is_some() && !old.components.contains_key(*name)) {
+            drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
+            let mut users = scope.dependencies.get(&Part::Component(name.clone())).into_iter().flatten();
+            if users.any(|user| old.services.contains_key(user.name())) && is_remote(new, name) {
                 review.doubts.push(format!("The change is safe if requests do not depend on {name}, which is new."));
             }
         }
