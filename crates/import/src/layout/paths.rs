@@ -133,16 +133,26 @@ pub(super) struct Position {
     pub(super) environment: Option<String>,
     /// Whether the file is an example, a test or an optional extra, rather than part of the deployment.
     pub(super) is_example: bool,
+    /// Whether the folders leave no doubt about that, as `examples` and `e2e` do. A file in `tools` may still be deployed.
+    pub(super) is_never_deployed: bool,
 }
 
 /// Whether the folder `name` holds examples, tests, tools or optional extras.
 pub(super) fn holds_examples(name: &str) -> bool {
-    const NAMES: &str = "example examples sample samples doc docs extras contrib hack tutorial tutorials training \
-        scenarios optional deprecated legacy old archive benchmark benchmarks tools experimental playground mocks";
+    const NAMES: &str = "extras contrib hack training scenarios optional deprecated legacy old archive benchmark \
+        benchmarks tools experimental playground mocks";
     let name = name.to_lowercase();
     NAMES.split(' ').any(|known| known == name)
         || ["sample-", "example-", "optional-"].iter().any(|start| name.starts_with(start))
         || is_for_tests(&name)
+        || is_never_deployed(&name)
+}
+
+/// Whether the folder `name` holds nothing but documents, examples or the data of tests.
+fn is_never_deployed(name: &str) -> bool {
+    const NAMES: &str = "example examples sample samples doc docs tutorial tutorials test tests e2e fixtures testdata \
+        cypress playwright .devcontainer";
+    NAMES.split(' ').any(|known| known.eq_ignore_ascii_case(name))
 }
 
 /// Whether a folder or a Compose file with this name is for tests, CI or a development container.
@@ -180,8 +190,10 @@ impl Position {
             if is_named || holds_environments(outer) && !is_shared && position.environment.is_none() {
                 position.environment = Some(environment_name(name));
             }
-            position.is_example |= holds_examples(name)
-                && !(holds_environments(outer) && is_for_tests(name) || is_test_environment(&path));
+            if !(holds_environments(outer) && is_for_tests(name) || is_test_environment(&path)) {
+                position.is_example |= holds_examples(name);
+                position.is_never_deployed |= is_never_deployed(name);
+            }
             outer = name;
         }
         position

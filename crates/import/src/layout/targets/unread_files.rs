@@ -1,6 +1,5 @@
 //! Decides whether the change of a file that no target has read may still change what is deployed.
 
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use crate::format::{self, CHART, Format};
@@ -13,9 +12,7 @@ use crate::{kubernetes, yaml};
 /// Whether the file `name`, which differs between the two `roots`, is deployment configuration, or a script whose
 /// deployment settings differ.
 pub fn is_deployment_change(name: &Path, roots: &[PathBuf; 2], disk: &Disk) -> bool {
-    let is_relevant = |root: &&PathBuf| {
-        root.join(name).symlink_metadata().is_ok() && (!is_aside(name, root) || is_pipeline_manifest(name, root, disk))
-    };
+    let is_relevant = |root: &&PathBuf| root.join(name).symlink_metadata().is_ok() && !is_aside(name, root);
     // An encrypted file, or one behind a link, is judged by its name.
     let texts = roots
         .each_ref()
@@ -33,23 +30,17 @@ fn objects(text: &str) -> Option<Vec<String>> {
     (!all.is_empty() && all.iter().all(kubernetes::is_object)).then(|| all.iter().map(yaml::write::flow).collect())
 }
 
-/// Whether the file `name` is an example, a document or for tests.
+/// Whether the file `name` is certainly an example, a document or for tests.
 fn is_aside(name: &Path, root: &Path) -> bool {
     let own = file_name(name).to_lowercase();
-    Position::for_folder(&root.join(parent(name)), root).is_example
+    let folder = root.join(parent(name));
+    // The tool chart-testing reads the values in a chart's folder `ci`.
+    let is_chart_test = file_name(&folder) == "ci" && folder.with_file_name(CHART).is_file();
+    Position::for_folder(&folder, root).is_never_deployed
+        || is_chart_test
         || name.ancestors().skip(1).any(|folder| is_auxiliary(&root.join(folder)))
         || [".md", ".txt", ".rst", ".adoc"].iter().any(|ending| own.ends_with(ending))
-        || own.contains("compose") && is_for_tests(&own)
-}
-
-/// Whether the file `name` has Kubernetes objects, and is set aside only for a folder such as `ci`. A pipeline may deploy it.
-fn is_pipeline_manifest(name: &Path, root: &Path, disk: &Disk) -> bool {
-    let is_pipeline =
-        |folder: &OsStr| ["ci", "cicd", "ci-cd", ".ci"].iter().any(|own| folder.eq_ignore_ascii_case(own));
-    let has_objects = |text: &str| text.contains("apiVersion") && !outline(text).objects.is_empty();
-    name.iter().any(is_pipeline)
-        && !is_aside(&PathBuf::from_iter(name.iter().filter(|own| !is_pipeline(own))), root)
-        && disk.text(&root.join(name)).is_ok_and(|text| has_objects(&text))
+        || own.contains("compose") && (is_for_tests(&own) || is_for_tests(file_name(&folder)))
 }
 
 fn is_configuration(name: &Path, root: &Path, text: &str) -> bool {
