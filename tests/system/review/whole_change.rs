@@ -281,12 +281,48 @@ fn the_repair_of_a_chart_that_did_not_render_is_not_blocked() {
 }
 
 #[test]
-fn a_manifest_in_the_folder_of_the_pipeline_does_not_pass_unread() {
+fn only_a_folder_of_examples_or_tests_excuses_an_unread_manifest() {
     let text = web(3);
-    let scratch = Scratch::repository(&["web.yaml", "ci/k8s/api.yaml", "ci/e2e/api.yaml"].map(|file| (file, &*text)));
-    scratch.replace("ci/e2e/api.yaml", "replicas: 3", "replicas: 1");
-    scratch.json(0, "review --base main . --fail-on-inconclusive");
-    scratch.replace("ci/k8s/api.yaml", "replicas: 3", "replicas: 1");
-    let doubts = scratch.json(4, "review --base main . --fail-on-inconclusive")["doubts"].to_string();
-    assert!(doubts.contains("ci/k8s/api.yaml was not read"), "{doubts}");
+    let review = "review --base main . --fail-on-inconclusive";
+    let excused = ["ci/e2e", "docs", "tools/examples"].map(|folder| format!("{folder}/api.yaml"));
+    let others = ["ci/k8s", "tools/k8s", "extras", "legacy/k8s", "contrib", "example-api", "load-test"];
+    let others = others.map(|folder| format!("{folder}/api.yaml"));
+    let files = excused.iter().chain(&others).map(String::as_str).chain(["web.yaml"]);
+    let scratch = Scratch::repository(&Vec::from_iter(files.map(|file| (file, &*text))));
+    excused.iter().for_each(|file| scratch.replace(file, "replicas: 3", "replicas: 1"));
+    scratch.json(0, review);
+    for file in &others {
+        scratch.replace(file, "replicas: 3", "replicas: 1");
+        let doubts = scratch.json(4, review)["doubts"].to_string();
+        assert!(doubts.contains(&format!("{file} was not read")), "{doubts}");
+        scratch.replace(file, "replicas: 1", "replicas: 3");
+    }
+}
+
+#[test]
+fn a_job_that_fewer_nodes_can_run_gets_a_condition() {
+    let job = |pod: &str, container: &str| {
+        format!(
+            "{}---\n{{apiVersion: batch/v1, kind: CronJob, metadata: {{name: n}}, spec: {{schedule: '0 3 * * *', jobTemplate: \
+             {{spec: {{template: {{spec: {{restartPolicy: Never, {pod} containers: [{{{container} name: j, image: j}}]}}}}}}}}}}}}\n",
+            web(3)
+        )
+    };
+    let limit = |own: &str| job("", &format!("resources: {{limits: {{{own}}}}},"));
+    let [plain, selected, tolerant] =
+        ["", "nodeSelector: {pool: batch},", "tolerations: [{key: batch, operator: Exists}],"].map(|own| job(own, ""));
+    for (old, new, has_condition) in [
+        (&limit("nvidia.com/gpu: 1"), &limit("nvidia.com/gpu: 8"), true),
+        (&limit("cpu: 1"), &limit("cpu: 1, hugepages-2Mi: 1Gi"), true),
+        (&plain, &limit("amd.com/gpu: 1"), true),
+        (&plain, &selected, true),
+        (&tolerant, &plain, true),
+        (&limit("cpu: 1"), &limit("cpu: 2"), false),
+        (&selected, &plain, false),
+        (&plain, &tolerant, false),
+    ] {
+        let (_, found) = review(&scratch(), old, new, "");
+        assert_eq!(found["verdict"], if has_condition { "inconclusive" } else { "no_regression" }, "{new}: {found:#}");
+        assert_eq!(found.to_string().contains("only if a node can still run the job"), has_condition, "{new}");
+    }
 }

@@ -63,6 +63,14 @@ impl Change {
         is_common && self.resources().is_some_and(|(old, new)| new > old)
     }
 
+    /// Whether the change asks for more of a resource that few nodes have, such as GPUs or huge pages.
+    #[doc(hidden)]
+    pub fn needs_scarce_resources(&self) -> bool {
+        let Some((_, name)) = self.field.split_once(".resources") else { return false };
+        let is_scarce = |text: &str| text.contains('/') || text.contains("hugepages-");
+        self.after.as_deref().is_some_and(|after| is_scarce(name) || is_scarce(after)) && !self.lowers_resources()
+    }
+
     /// Whether the change lowers a container's request or limit.
     #[doc(hidden)]
     pub fn lowers_resources(&self) -> bool {

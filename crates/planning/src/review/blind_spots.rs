@@ -10,6 +10,8 @@ const ENTRANCES: [&str; 7] = ["Service", "Ingress", "Gateway", "HTTPRoute", "GRP
 const WORKLOADS: [&str; 2] = ["Deployment", "StatefulSet"];
 /// The endings of the fields that limit the runs of a Job.
 const RUN_LIMITS: [&str; 4] = ["DeadlineSeconds", "concurrencyPolicy", "backoffLimit", "restartPolicy"];
+/// The fields of a pod that restrict the nodes on which it can run.
+const PLACEMENT: [&str; 4] = [".nodeSelector", ".nodeName", ".affinity", ".runtimeClassName"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
@@ -45,6 +47,7 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
         ("ScaledObject" | "AnalysisTemplate", _) if names_server && change.action == Action::Changed => {
             Some("it is safe only if this server answers the queries")
         }
+        ("Job" | "CronJob", _) if needs_other_nodes(change) => Some("it is safe only if a node can still run the job"),
         ("Job" | "CronJob", _) => {
             change.lowers_resources().then_some("it is safe only if the job needs no more than that")
         }
@@ -72,6 +75,13 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
         }
         _ => None,
     }
+}
+
+/// Whether fewer nodes may be able to run a pod after `change`.
+fn needs_other_nodes(change: &Change) -> bool {
+    let is_restricted = change.action != Action::Removed && PLACEMENT.iter().any(|own| change.field.contains(own));
+    let tolerates_less = change.action != Action::Added && change.field.contains(".tolerations");
+    is_restricted || tolerates_less || change.needs_scarce_resources()
 }
 
 /// Whether `change` makes the import guess differently, so that the drills differ even if the real system does not. Such a
