@@ -111,8 +111,9 @@ impl<'a> ReviewStages<'a> {
             |side: usize, name: &str| Some(self.scenarios[side].services.get(name)?.pod.cpu_limit.is_some());
         let is_first = |own: &Part| [0, 1].map(|side| has_limit(side, own.name())) == [Some(false), Some(true)];
         for (difference, finding) in differences.iter_mut().zip(&mut review.findings) {
-            let is_due_to_resources =
-                finding.changes.iter().all(|at| review.changes[*at].change.field.contains(".resources"));
+            // If no single change is responsible, any of them can be.
+            let suspects = if finding.changes.is_empty() { self.modelled } else { &finding.changes };
+            let is_due_to_resources = suspects.iter().all(|at| review.changes[*at].change.field.contains(".resources"));
             let is_guessed = has_own_load(&difference.drill) && difference.drill.subject.as_ref().is_some_and(is_first);
             if difference.effect == Effect::Worse && is_guessed && is_due_to_resources {
                 (difference.effect, finding.effect) = (Effect::Undecided, Effect::Undecided);
