@@ -1,4 +1,4 @@
-//! Draws charts as SVG with plotters, and converts them to PNG with resvg.
+//! Draws charts as SVG with plotters, and converts them to PNG.
 //!
 //! [`plots`] draws the charts that the results have data for. The output does not depend on installed fonts or
 //! libraries, and the same results give identical bytes.

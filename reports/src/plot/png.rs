@@ -1,14 +1,19 @@
 //! Converts a chart from SVG to PNG at twice its size, using only the embedded font.
 
-use png::{ColorType, Compression, Encoder, Filter};
+use std::sync::LazyLock;
+
+use gameday_raster::Painter;
 use resvg::tiny_skia::{Pixmap, Transform};
 use resvg::usvg::{Options, Tree};
 
 use super::Plot;
+use super::primitives::ROOT_STYLE;
 use super::style::{REGULAR, SEMI_BOLD};
 
 /// PNG pixels per SVG pixel. Doubling keeps charts sharp on high-density screens and in print.
 const ZOOM: f32 = 2.0;
+
+static PAINTER: LazyLock<Painter> = LazyLock::new(|| Painter::new([REGULAR, SEMI_BOLD]));
 
 /// Renders `plot` as a PNG file.
 ///
@@ -16,22 +21,22 @@ const ZOOM: f32 = 2.0;
 ///
 /// If the SVG in `plot` cannot be parsed. This never happens for a plot made by [`plots`](super::plots).
 pub fn png(plot: &Plot) -> Vec<u8> {
-    let tree = tree(&plot.svg);
+    // A program can put any SVG in a plot, which then needs a general renderer.
+    painted(&plot.svg).unwrap_or_else(|| rendered(&plot.svg).encode_png().expect("writing to memory cannot fail"))
+}
+
+/// The PNG file of `svg`, if it is one of our charts.
+pub(super) fn painted(svg: &str) -> Option<Vec<u8>> {
+    svg.contains(ROOT_STYLE).then(|| PAINTER.png(svg, ZOOM))?
+}
+
+pub(super) fn rendered(svg: &str) -> Pixmap {
+    let tree = tree(svg);
     let width = (tree.size().width() * ZOOM).round() as u32;
     let height = (tree.size().height() * ZOOM).round() as u32;
     let mut pixmap = Pixmap::new(width, height).expect("a chart has a size");
     resvg::render(&tree, Transform::from_scale(ZOOM, ZOOM), &mut pixmap.as_mut());
-    let mut file = Vec::new();
-    let mut encoder = Encoder::new(&mut file, width, height);
-    // A chart is opaque, so its premultiplied pixels need no conversion.
-    encoder.set_color(ColorType::Rgba);
-    encoder.set_compression(Compression::Fast);
-    // Always use the `Up` filter, because most pixel rows repeat the row above. Trying every filter on each row would
-    // double the encoding time.
-    encoder.set_filter(Filter::Up);
-    let written = encoder.write_header().and_then(|mut writer| writer.write_image_data(pixmap.data()));
-    written.expect("writing to memory cannot fail");
-    file
+    pixmap
 }
 
 /// Parses an SVG with resvg, laying out its text in the embedded font.

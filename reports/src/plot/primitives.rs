@@ -15,6 +15,9 @@ use crate::format;
 
 /// The height of an error bar's end caps, in pixels.
 const CAP: f64 = 8.0;
+/// The attributes of the root element that all shapes and text inherit.
+pub(super) const ROOT_STYLE: &str =
+    r#"stroke-linejoin="round" stroke-linecap="round" font-variant-numeric="tabular-nums""#;
 
 /// A box in pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -42,10 +45,7 @@ pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> St
         sheet.area.present().expect("writing to a String cannot fail");
     }
     let drawn = format!("<svg width=\"{}\" height=\"{}\" ", scaled(width), scaled(height));
-    let shown = format!(
-        "<svg width=\"{width}\" height=\"{height}\" stroke-linejoin=\"round\" stroke-linecap=\"round\" \
-         font-variant-numeric=\"tabular-nums\" "
-    );
+    let shown = format!("<svg width=\"{width}\" height=\"{height}\" {ROOT_STYLE} ");
     text.replacen(&drawn, &shown, 1).replace(" opacity=\"1\"", "")
 }
 

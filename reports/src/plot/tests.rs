@@ -64,6 +64,34 @@ fn svg_and_png_output_is_deterministic() {
     }
 }
 
+/// The fraction of the pixels of a chart that clearly differ from those that resvg renders.
+fn difference_from_resvg(plot: &Plot) -> f64 {
+    let own = resvg::tiny_skia::Pixmap::decode_png(&png::painted(&plot.svg).expect(&plot.name)).unwrap();
+    let reference = png::rendered(&plot.svg);
+    assert_eq!((own.width(), own.height()), (reference.width(), reference.height()));
+    let pixels = own.data().chunks(4).zip(reference.data().chunks(4));
+    let different = pixels.filter(|(a, b)| a != b && a.iter().zip(*b).any(|(a, b)| a.abs_diff(*b) > 96));
+    different.count() as f64 / own.pixels().len() as f64
+}
+
+#[test]
+fn every_chart_is_painted_and_looks_as_resvg_renders_it() {
+    let charts = plots(&faulty(crowded()));
+    assert!(charts.iter().all(|plot| png::painted(&plot.svg).is_some()));
+    let with = |element: &str| charts.iter().filter(|plot| plot.svg.contains(element)).take(1).collect::<Vec<_>>();
+    for plot in [with("<polygon"), with("<circle"), with("opacity=")].concat() {
+        let different = difference_from_resvg(plot);
+        assert!(different < 3e-4, "{different} of {}", plot.name);
+    }
+}
+
+#[test]
+fn other_svg_is_rendered_too() {
+    let mut plot = plots(&run_fixtures::quiet()).remove(0);
+    plot.svg = plot.svg.replace("</svg>", "<path d=\"M0 0H80V80H0Z\" fill=\"#FF0000\"/></svg>");
+    assert_eq!(resvg::tiny_skia::Pixmap::decode_png(&png(&plot)).unwrap().data()[..4], [255, 0, 0, 255]);
+}
+
 #[test]
 fn charts_of_similarly_named_workloads_get_distinct_file_names() {
     let named = |names: [&str; 2]| {
