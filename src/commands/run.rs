@@ -71,13 +71,14 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), records, seconds };
     let run = &finished.run;
-    // The summary is printed even if the files cannot be written.
+    // The summary comes first, because the charts take longer than a small run. If either fails, the other is still wanted.
+    let printed = console.result(&match args.format {
+        Format::Json => format!("{}\n", summary::object(run)),
+        Format::Human => console.fit(|width, color| terminal::summary(&run.results, width, color)),
+    });
     let written = files::write(folder, args, &finished, stop);
     let written_for_ci = ci::write(args, run);
-    match args.format {
-        Format::Json => console.result(&format!("{}\n", summary::object(run)))?,
-        Format::Human => console.result(&console.fit(|width, color| terminal::summary(&run.results, width, color)))?,
-    }
+    printed?;
     if assessment.needs_replications() && args.reps != Some(Repetitions::Auto) && !run.interrupted {
         console.note("more replications may decide the verdict: add --reps auto");
     }
