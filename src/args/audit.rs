@@ -54,6 +54,13 @@ pub(crate) struct AuditArgs {
     /// Progress display
     #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
     pub(crate) progress: ProgressStyle,
+    /// Share the work with other processes that run the same command with the same --out folder
+    #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
+    #[arg(requires = "out", conflicts_with = "budget")]
+    pub(crate) shard: Option<String>,
+    /// Simulate everything in full, even where that cannot change the answer
+    #[arg(help_heading = WORK, long)]
+    pub(crate) no_shortcuts: bool,
     /// Number of threads that run simulations [default: one per CPU]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,

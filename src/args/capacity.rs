@@ -62,6 +62,9 @@ pub(crate) struct CapacityArgs {
     #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
     #[arg(requires = "out", conflicts_with = "budget")]
     pub(crate) shard: Option<String>,
+    /// Simulate everything in full, even where that cannot change the answer
+    #[arg(help_heading = WORK, long)]
+    pub(crate) no_shortcuts: bool,
     /// Number of threads that run simulations [default: one per CPU]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
     pub(crate) threads: Option<NonZeroUsize>,

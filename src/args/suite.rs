@@ -26,8 +26,8 @@ pub(crate) struct TestArgs {
     /// Run only the tests of this experiment
     #[arg(help_heading = SELECTION, long, value_name = "NAME")]
     pub(crate) experiment: Option<String>,
-    /// Run only shard I of N: every Nth test, starting with test I
-    #[arg(help_heading = SELECTION, long, value_name = "I/N", value_parser = share)]
+    /// Run only shard I of N: every Nth test, starting with test I; or share the runs through the --out folder with `auto`
+    #[arg(help_heading = SELECTION, long, value_name = "I/N|auto", value_parser = share)]
     pub(crate) shard: Option<Share>,
     /// Print the names of the tests without running them
     #[arg(help_heading = SELECTION, long, conflicts_with_all = ["update", "watch", "junit", "github_summary"])]
@@ -70,7 +70,9 @@ pub(crate) struct TestArgs {
 fn share(text: &str) -> Result<Share, String> {
     match text.parse() {
         Ok(Shard::Part(share)) => Ok(share),
-        _ => Err("must be I/N with I from 1 to N, such as 1/3".to_owned()),
+        // Processes with the same results folder always share their runs.
+        Ok(_) => Ok(Share::ALL),
+        Err(_) => Err("must be `auto`, or I/N with I from 1 to N, such as 1/3".to_owned()),
     }
 }
 

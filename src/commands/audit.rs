@@ -34,6 +34,8 @@ use crate::stored_results::marked;
 use crate::study::Cells;
 use crate::threads;
 
+const DATA: &str = "audit.json";
+
 /// The audits of all targets.
 #[derive(Default, Serialize)]
 struct Outcome {
@@ -99,10 +101,13 @@ pub(crate) fn audit(args: &AuditArgs, console: &Console) -> anyhow::Result<Exit>
     args.patch.as_deref().map_or(Ok(()), patch::check_replaceable)?;
     let cells = begin(&place, Kind::Audit)?;
     let threads = threads::pool(args.threads)?;
-    let budget = Budget::new(Some(args.budget));
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(Some(args.budget));
+    let limit = args.shard.is_none().then_some(args.budget);
+    let budget = Budget::new(limit);
+    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
     budget.reserve(RESERVED);
-    let work = |stop: &AtomicBool| run(&selection, args, &Runner::new(&cells, &reporter, stop), stop);
+    let work = |stop: &AtomicBool| {
+        run(&selection, args, &Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts), stop)
+    };
     let answer = budget.watch(|stop| threads.install(|| work(stop)));
     reporter.finish();
     let outcome = match answer {
@@ -217,28 +222,27 @@ fn publish(
     print(&report, &data, args.format, console)?;
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
-    for (index, effect) in findings.iter().enumerate().filter_map(|(index, own)| Some((index, own.effect.as_ref()?))) {
-        let text = match &selection.chosen[0] {
-            SubjectKind::Scenario(source, place) => {
-                with_data_files(source.name(), place, &effect.scenario, &mut folder)?
-            }
-            SubjectKind::Target(_) => effect.scenario.clone(),
-        };
-        folder.write(&file(index), text)?;
-    }
     let markdown = report.markdown();
-    let files = [
-        ("audit.md", &markdown),
-        ("audit.sarif", &report.sarif()),
-        ("report.html", &report.html()),
-        ("audit.json", &data),
-    ];
-    files.into_iter().try_for_each(|(name, text)| folder.write(name, text))?;
-    if !diff.is_empty() {
-        folder.write("remedies.diff", &diff)?;
+    if args.shard.is_none() || !folder.has_already(DATA, &data) {
+        for (index, finding) in findings.iter().enumerate() {
+            let Some(effect) = &finding.effect else { continue };
+            let text = match &selection.chosen[0] {
+                SubjectKind::Scenario(source, place) => {
+                    with_data_files(source.name(), place, &effect.scenario, &mut folder)?
+                }
+                SubjectKind::Target(_) => effect.scenario.clone(),
+            };
+            folder.write(&file(index), text)?;
+        }
+        let files =
+            [("audit.md", &markdown), ("audit.sarif", &report.sarif()), ("report.html", &report.html()), (DATA, &data)];
+        files.into_iter().try_for_each(|(name, text)| folder.write(name, text))?;
+        if !diff.is_empty() {
+            folder.write("remedies.diff", &diff)?;
+        }
+        let interrupted = outcome.audit.stopped_early;
+        folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "audit": true, "interrupted": interrupted }))?;
     }
-    let interrupted = outcome.audit.stopped_early;
-    folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "audit": true, "interrupted": interrupted }))?;
     args.patch.as_deref().map_or(Ok(()), |path| patch::write(path, &diff))?;
     console.report(&place.join("report.html"));
     if diff.is_empty() {

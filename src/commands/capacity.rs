@@ -42,7 +42,9 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     let budget = Budget::new(limit);
     let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
     budget.reserve(RESERVED);
-    let answer = budget.watch(|stop| threads.install(|| question.answer(&Runner::new(&cells, &reporter, stop))));
+    let answer = budget.watch(|stop| {
+        threads.install(|| question.answer(&Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts)))
+    });
     reporter.finish();
     let capacity = match answer {
         Ok(capacity) => capacity,

@@ -58,7 +58,10 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     let budget = Budget::new(limit);
     let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
     budget.reserve(RESERVED);
-    let work = |stop: &AtomicBool| Reviewer::new(&versions, Runner::new(&cells, &reporter, stop), stop).run(&changed);
+    let work = |stop: &AtomicBool| {
+        Reviewer::new(&versions, Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts), stop)
+            .run(&changed)
+    };
     let answer = budget.watch(|stop| threads.install(|| work(stop)));
     reporter.finish();
     let (mut review, scenarios) = match answer {

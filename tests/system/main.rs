@@ -34,6 +34,7 @@ mod results_folder;
 mod review;
 mod root_cause_settings;
 mod run_files;
+mod shortcuts;
 mod studies;
 mod support;
 mod targets;

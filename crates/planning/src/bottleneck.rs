@@ -21,6 +21,8 @@ pub(crate) const RELIEF: f64 = 4.0;
 /// The loads, as multiples of the maximum sustainable load, at which each suspected bottleneck is tested with extra
 /// capacity. A suspect is eliminated if the checks still fail.
 const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
+/// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
+pub(crate) const SATURATED: f64 = 98.0;
 const SUSPECTS_MAX: usize = 4;
 /// If a bottleneck's utilisation is below this percentage, its limit is taken to be a setting, such as a rate limit,
 /// rather than its workers or CPU.
@@ -38,7 +40,8 @@ pub(crate) fn find(
 ) -> Result<Option<Bottleneck>, Halt> {
     let factor = limit.factor();
     let scenario = system.scenario();
-    let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), INITIAL_REPLICATIONS)?.trial;
+    let overloaded = Point::new(OVERLOAD * factor, &knobs.relieve(relieved));
+    let beyond = system.test(&overloaded, system.steering(INITIAL_REPLICATIONS))?.trial;
     let causes = || beyond.causes.iter().chain(&limit.above.trial.causes);
     let mut suspects: Vec<&str> = Vec::new();
     let limiting = causes().next().map(|(root, _)| limiting_callers(scenario, root)).unwrap_or_default();
@@ -54,11 +57,20 @@ pub(crate) fn find(
         }
     }
     let mut candidates: Vec<&str> = suspects.iter().copied().filter(|name| knobs.has(name)).collect();
-    let mut is_confirmed = false;
-    for round in ROUNDS {
-        let point =
-            |name: &&str| Point::new(round * factor, &knobs.relieve(&[relieved, &[(*name).to_owned()]].concat()));
-        let outcomes = system.test_all(&candidates.iter().map(point).collect::<Vec<_>>(), 2 * INITIAL_REPLICATIONS)?;
+    let point =
+        |round: f64, name: &str| Point::new(round * factor, &knobs.relieve(&[relieved, &[name.to_owned()]].concat()));
+    // If the root cause also has the busiest CPU, it waits for nothing else. A certain pass with more of it settles that.
+    let is_evident = |name: &&str| {
+        system.runner.takes_shortcuts()
+            && causes().next().is_some_and(|(root, _)| root == name)
+            && beyond.busiest_cpu().is_some_and(|(busiest, percent)| busiest == Some(name) && percent >= SATURATED)
+    };
+    let evident = candidates.first().copied().filter(is_evident);
+    let relief = evident.map(|name| system.test(&point(ROUNDS[0], name), 1)).transpose()?;
+    let mut is_confirmed = relief.is_some_and(|own| own.trial.passes() && own.trial.is_certain());
+    for round in if is_confirmed { &[][..] } else { &ROUNDS } {
+        let points = Vec::from_iter(candidates.iter().map(|name| point(*round, name)));
+        let outcomes = system.test_all(&points, 2 * INITIAL_REPLICATIONS)?;
         let passing = candidates.iter().zip(&outcomes).filter(|(_, outcome)| outcome.trial.passes());
         let passing: Vec<&str> = passing.map(|(name, _)| *name).collect();
         if passing.is_empty() {

@@ -1,9 +1,9 @@
 //! Runs the stages of a capacity analysis, most important first, so that an interrupted analysis keeps its results.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use gameday_analysis::assessment::AssessedCheck;
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::condition::ConditionKind;
 use sim_core::results::Verdict;
 
@@ -15,16 +15,16 @@ use crate::results::{Capacity, CurvePoint, Guesses, Status};
 use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::variant_results::Trial;
-use crate::variant_runner::{Assumed, Error, Halt, Runner, TrialRunner};
+use crate::variant_runner::{Assumed, Error, Halt, Runner, Shared, TrialRunner};
 use crate::{bottleneck, guess_sensitivity, guessed_values, load_limit_range, overload_recovery, sizing};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
+/// A point of the curve needs no more replications once it has this many requests, of which 50 lie above its p99.
+const CURVE_REQUESTS: f64 = 5_000.0;
 /// A guessed input is reported as decisive if varying it changes the maximum load by more than this fraction. The new
 /// maximum must also lie outside the confidence interval of the original one.
 const DECISIVE: f64 = 0.1;
-/// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
-const SATURATED: f64 = 98.0;
 /// If no check limits the load, the limit is the system's throughput, and a short run passes a little above that. The
 /// recommended load is then at most this fraction of the limit.
 const PHYSICAL_MARGIN: f64 = 0.95;
@@ -32,6 +32,8 @@ const PHYSICAL_MARGIN: f64 = 0.95;
 const BACK_OFF: (f64, u32) = (0.9, 5);
 /// The search for the next bottleneck first raises the load by this factor.
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
+/// It interpolates between two loads that differ by about this factor. Its few replications cannot resolve less.
+const NEXT_LIMIT_STEP: f64 = 1.06;
 
 impl Question {
     /// Runs the capacity analysis. If the runner is stopped early, returns the results found so far.
@@ -50,7 +52,7 @@ impl Question {
             runner: &trial_runner,
             load: &load,
             losses,
-            active: RefCell::default(),
+            active: Shared::default(),
         };
         let mut capacity = Capacity {
             scenario: scenario.name.clone(),
@@ -132,13 +134,13 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
 struct CapacityAnalysis<'a> {
     system: &'a System<'a>,
     /// The results of running the unchanged scenario at its current load.
-    today: Rc<Trial>,
+    today: Arc<Trial>,
     grid: Grid,
     knobs: Knobs,
 }
 
 impl<'a> CapacityAnalysis<'a> {
-    fn new(system: &'a System<'a>, today: Rc<Trial>) -> CapacityAnalysis<'a> {
+    fn new(system: &'a System<'a>, today: Arc<Trial>) -> CapacityAnalysis<'a> {
         let requests = today.metric("run", "", "requests").unwrap_or(0.0).max(1.0);
         let grid = Grid::new(system.question.precision.fraction(), requests);
         CapacityAnalysis { system, grid, knobs: Knobs::new(system.scenario(), &today), today }
@@ -164,32 +166,42 @@ impl<'a> CapacityAnalysis<'a> {
             if let Some(low) = limit.low.filter(|_| system.question.target.is_none()) {
                 self.recommend(limit, worst.map_or(low, |worst| low.min(worst)), capacity)?;
             }
-            self.bottlenecks(limit, capacity)?;
+            self.describe_limit(limit, capacity)?;
         }
-        if let Some(target) = system.question.target {
-            let factor = match target {
-                Target::Times(factor) => factor,
-                Target::Rate(rate) => rate.as_per_second() / today,
-            };
-            let (sizing, tested) = sizing::size(system, &self.knobs, factor, (today, &self.today))?;
-            let point = Point::new(factor, &sizing.set);
-            let tested = self.across_ranges(&point, tested.trial.assessment.replications())?.unwrap_or(tested);
-            capacity.conditions = tested.trial.assessment.doubts().cloned().collect();
-            capacity.recommended = sizing.is_confirmed.then(|| system.recommend(&tested, sizing.rate));
-            let sizing = capacity.sizing.insert(sizing);
-            if sizing.is_confirmed {
-                self.guesses(&point, None, capacity)?;
+        match (system.question.target, limit) {
+            (Some(Target::Times(factor)), _) => self.size(factor, today, capacity),
+            (Some(Target::Rate(rate)), _) => self.size(rate.as_per_second() / today, today, capacity),
+            (None, Some(limit)) => {
+                let below = Point::new(((1.0 - DECISIVE) * limit.factor()).min(limit.low.unwrap_or(f64::MAX)), &[]);
+                let above = Point::new(((1.0 + DECISIVE) * limit.factor()).max(limit.high.unwrap_or(0.0)), &[]);
+                self.guesses(&below, Some(&above), capacity)
             }
-        } else if let Some(limit) = &limit {
-            match overload_recovery::find(system, &self.grid, limit, self.unit_rate(&limit.below))? {
-                Ok(recovery) => capacity.recovery = Some(recovery),
-                Err(reason) => capacity.notes.push(format!("The recovery limit was not measured: {reason}.")),
-            }
-            let below = Point::new(((1.0 - DECISIVE) * limit.factor()).min(limit.low.unwrap_or(f64::MAX)), &[]);
-            let above = Point::new(((1.0 + DECISIVE) * limit.factor()).max(limit.high.unwrap_or(0.0)), &[]);
-            self.guesses(&below, Some(&above), capacity)?;
+            (None, None) => Ok(()),
         }
-        limit.map_or(Ok(()), |limit| self.curve(&limit, capacity))
+    }
+
+    /// Adds the bottlenecks, the recovery limit and the curve. They are independent, so they run side by side.
+    fn describe_limit(&self, limit: &Limit, capacity: &mut Capacity) -> Result<(), Halt> {
+        let find_recovery = || overload_recovery::find(self.system, &self.grid, limit, self.unit_rate(&limit.below));
+        let recovery = || self.system.question.target.is_none().then(find_recovery).transpose();
+        let (bottlenecks, (recovery, curve)) =
+            rayon::join(|| self.bottlenecks(limit, capacity), || rayon::join(recovery, || self.curve(limit)));
+        let recovery = recovery.map(|found| match found {
+            Some(Ok(recovery)) => capacity.recovery = Some(recovery),
+            Some(Err(reason)) => capacity.notes.push(format!("The recovery limit was not measured: {reason}.")),
+            None => {}
+        });
+        bottlenecks.and(recovery).and(curve.map(|curve| capacity.curve = curve))
+    }
+
+    /// Adds the cheapest sizes for `factor` times the load, whose rate is `today`.
+    fn size(&self, factor: f64, today: f64, capacity: &mut Capacity) -> Result<(), Halt> {
+        let (sizing, tested) = sizing::size(self.system, &self.knobs, factor, (today, &self.today))?;
+        let point = Point::new(factor, &sizing.set);
+        let tested = self.across_ranges(&point, tested.trial.assessment.replications())?.unwrap_or(tested);
+        capacity.conditions = tested.trial.assessment.doubts().cloned().collect();
+        capacity.recommended = sizing.is_confirmed.then(|| self.system.recommend(&tested, sizing.rate));
+        if capacity.sizing.insert(sizing).is_confirmed { self.guesses(&point, None, capacity) } else { Ok(()) }
     }
 
     /// Tests `point` across the ranges of the unknowns. Returns `None` if there are none.
@@ -307,7 +319,7 @@ impl<'a> CapacityAnalysis<'a> {
                 first.name
             ));
         }
-        if first.utilisation.is_some_and(|percent| percent >= SATURATED) {
+        if first.utilisation.is_some_and(|percent| percent >= bottleneck::SATURATED) {
             capacity.notes.push(format!(
                 "{} is saturated at this limit, so a longer run would fail at a lower load. Add a check of the latency.",
                 first.name
@@ -318,10 +330,17 @@ impl<'a> CapacityAnalysis<'a> {
         // Search for the next bottleneck on a clone of the system. The search may add to the system's list of pod, node
         // or zone losses to simulate, and the original list must not change.
         let system = self.system.clone();
-        let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
-        if self.knobs.has(&relieved[0])
-            && let Found::Limit(next) =
-                search.roughly(limit.factor(), self.grid.index(NEXT_LIMIT_STRIDE), 2 * INITIAL_REPLICATIONS)?
+        let grid = self.grid.coarser(if system.runner.takes_shortcuts() {
+            self.grid.index(NEXT_LIMIT_STEP).max(1)
+        } else {
+            1
+        });
+        let search = Search { system: &system, grid: &grid, set: &self.knobs.relieve(&relieved) };
+        if !self.knobs.has(&relieved[0]) {
+            return Ok(());
+        }
+        let (from, stride) = search.likely_start(limit.factor(), grid.index(NEXT_LIMIT_STRIDE).max(1))?;
+        if let Found::Limit(next) = search.roughly(from, stride, 2 * INITIAL_REPLICATIONS)?
             // More replicas can lower the limit, for example if each one then gets too few requests to notice a fault.
             && next.factor() >= (1.0 - DECISIVE) * limit.factor()
         {
@@ -343,17 +362,26 @@ impl<'a> CapacityAnalysis<'a> {
         }
     }
 
-    fn curve(&self, limit: &Limit, capacity: &mut Capacity) -> Result<(), Halt> {
-        let points = CURVE.map(|share| Point::new(share * limit.factor(), &[]));
-        let outcomes =
-            self.system.test_each(&points, std::slice::from_ref(&limit.below.loss), 2 * INITIAL_REPLICATIONS)?;
-        let (kind, subject) = self.system.load.subject();
+    fn curve(&self, limit: &Limit) -> Result<Vec<CurvePoint>, Halt> {
+        let system = self.system;
+        let requests = limit.below.trial.metric("run", "", "requests").unwrap_or(0.0);
+        let measure = |share: &f64| {
+            let is_short = system.runner.takes_shortcuts();
+            if is_short && *share == 1.0 {
+                return Ok(limit.below.clone());
+            }
+            let enough = if is_short { (CURVE_REQUESTS / (share * requests)).ceil() as u32 } else { u32::MAX };
+            let point = [Point::new(share * limit.factor(), &[])];
+            let loss = std::slice::from_ref(&limit.below.loss);
+            Ok(system.test_each(&point, loss, enough.clamp(1, 2 * INITIAL_REPLICATIONS))?.remove(0))
+        };
+        let outcomes: Vec<PointOutcome> = CURVE.par_iter().map(measure).collect::<Result<_, Halt>>()?;
+        let (kind, subject) = system.load.subject();
         let point = |PointOutcome { factor, trial, .. }: &PointOutcome| {
             let [good_share, p50_ms, p99_ms] =
                 ["good_share", "latency.p50", "latency.p99"].map(|name| trial.metric(kind, subject, name));
-            CurvePoint { rate: rounded(self.system.load.rate(*factor, trial)), good_share, p50_ms, p99_ms }
+            CurvePoint { rate: rounded(system.load.rate(*factor, trial)), good_share, p50_ms, p99_ms }
         };
-        capacity.curve = outcomes.iter().filter(|outcome| outcome.trial.error.is_none()).map(point).collect();
-        Ok(())
+        Ok(outcomes.iter().filter(|outcome| outcome.trial.error.is_none()).map(point).collect())
     }
 }

@@ -23,6 +23,13 @@ const INTERVAL_STEPS_MAX: i32 = 32;
 const LOWEST_FACTOR_MAX: f64 = 0.5;
 /// One step of the search changes the load by at most this factor.
 const STRIDE_MAX: f64 = 2.0;
+/// A search starts at the load that brings the busiest service to this utilisation, in percent. Checks usually begin to
+/// fail between 70% and 100%.
+pub(crate) const LIKELY_UTILISATION: f64 = 85.0;
+/// From there, the first step changes the load by this factor.
+const LIKELY_STRIDE: f64 = 1.04;
+/// The utilisation law raises the load by at most this factor, because something that it does not see can fail first.
+const LIKELY_FACTOR_MAX: f64 = 16.0;
 
 /// A geometric grid of load multipliers. Index 0 is the scenario's current load.
 #[derive(Clone)]
@@ -40,6 +47,11 @@ impl Grid {
         let lowest = (REQUESTS_MIN / requests).clamp(*FACTORS.start(), LOWEST_FACTOR_MAX);
         grid.range = grid.index(lowest)..=grid.index((REQUESTS_MAX / requests).clamp(FACTOR_MIN, *FACTORS.end()));
         grid
+    }
+
+    /// The grid with every `step`th load of this one.
+    pub(crate) fn coarser(&self, step: i32) -> Grid {
+        Grid { log_ratio: self.log_ratio * f64::from(step), range: self.range.start() / step..=self.range.end() / step }
     }
 
     pub(crate) fn factor(&self, index: i32) -> f64 {
@@ -133,11 +145,36 @@ impl Search<'_> {
         Point::new(self.grid.factor(index), self.set)
     }
 
+    /// Where to search for the limit, given a passing trial at `factor` times the current load: the multiple of that load
+    /// that the utilisation law suggests, and a first stride. Without shortcuts, they are `factor` and `stride`.
+    pub(crate) fn likely_start(&self, factor: f64, stride: i32) -> Result<(f64, i32), Halt> {
+        if !self.system.runner.takes_shortcuts() {
+            return Ok((factor, stride));
+        }
+        let trial = self.system.test(&Point::new(factor, self.set), 1)?.trial;
+        let is_fixed = |name: &str| !self.system.scenario().is_scaled(&self.system.scenario().services[name]);
+        Ok(match trial.busiest().first() {
+            Some((name, percent))
+                if trial.passes() && is_fixed(name) && LIKELY_UTILISATION / percent <= LIKELY_FACTOR_MAX =>
+            {
+                (factor * (LIKELY_UTILISATION / percent).max(1.0), self.grid.index(LIKELY_STRIDE).max(1))
+            }
+            _ => (factor, stride),
+        })
+    }
+
     /// Finds the highest passing load with a fixed number of replications. The search starts at `from` times the
     /// current load.
-    pub(crate) fn roughly(&self, from: f64, stride: i32, replications: u32) -> Result<Found, Halt> {
+    pub(crate) fn roughly(&self, from: f64, mut stride: i32, replications: u32) -> Result<Found, Halt> {
         let test = |index| self.system.test(&self.point(index), replications);
         let mut start = self.grid.index(from);
+        // With fewer replications, the search gets close enough for the others to confirm its last step.
+        if stride > 1 && replications > INITIAL_REPLICATIONS && self.system.runner.takes_shortcuts() {
+            let passes = &mut |index| Ok(self.system.test(&self.point(index), INITIAL_REPLICATIONS)?.trial.passes());
+            if let Located::UpTo(index) = self.grid.locate((start, stride), passes)? {
+                (start, stride) = (index, 1);
+            }
+        }
         loop {
             start = match self.grid.locate((start, stride), &mut |index| Ok(test(index)?.trial.passes()))? {
                 Located::None => return Ok(Found::Fails(test(*self.grid.range.start())?)),
@@ -161,8 +198,7 @@ impl Search<'_> {
     /// search is interrupted.
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
-        let mut from = 1.0;
-        let mut stride = self.grid.index(STRIDE_MAX);
+        let (mut from, mut stride) = self.likely_start(1.0, self.grid.index(STRIDE_MAX))?;
         let mut replications = fixed.unwrap_or(INITIAL_REPLICATIONS);
         loop {
             let found = best.insert(self.roughly(from, stride, replications)?);

@@ -4,7 +4,7 @@
 //! after it. It does not use the scenario's checks, because near the maximum load they fail by chance in half of all
 //! minutes. A system whose long queue is still draining counts as recovering.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use sim_core::SimDuration;
 
@@ -54,10 +54,10 @@ pub(crate) fn find(
     let busiest = limit.below.trial.busiest().first().map_or(1.0, |(_, percent)| percent / 100.0);
     let overload = OVERLOAD_FACTOR * limit.factor() / busiest.clamp(UTILISATION_MIN, 1.0);
     let start = scenario.warm_up.max(if loss.is_fault() { SETTLING } else { WINDOW / 2 });
-    let test = |index: i32| -> Result<Rc<Trial>, Halt> {
+    let test = |index: i32| -> Result<Arc<Trial>, Halt> {
         let held = system.load.held(grid.factor(index), Some((overload, start + WINDOW, OVERLOAD)));
         let Some(held) = held else {
-            return Ok(Rc::new(Trial::failed("it needs a `rate` in every workload".to_owned())));
+            return Ok(Arc::new(Trial::failed("it needs a `rate` in every workload".to_owned())));
         };
         let mut calm = scenario.clone();
         calm.faults.clear();
@@ -78,7 +78,7 @@ pub(crate) fn find(
         };
     // Skip causes that are attributed to a workload, because they only describe the injected overload.
     let sustaining =
-        |trial: Rc<Trial>| trial.causes.iter().find(|(at, _)| !scenario.workloads.contains_key(at)).cloned();
+        |trial: Arc<Trial>| trial.causes.iter().find(|(at, _)| !scenario.workloads.contains_key(at)).cloned();
     let cause = failing.map(test).transpose()?.and_then(sustaining).map(|(_, claim)| claim);
     Ok(Ok(Recovery {
         max_rate: rounded(factor * rate),

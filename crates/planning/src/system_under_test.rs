@@ -4,8 +4,7 @@
 //! To save runs, a search simulates only the losses found to matter so far, and [checks the remaining
 //! losses](System::add_worst_loss) once it has a result.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use gameday_analysis::Template;
 use language::Loaded;
@@ -17,7 +16,7 @@ use crate::capacity_settings::Question;
 use crate::load_scaling::{Load, rounded};
 use crate::results::Recommended;
 use crate::variant_results::Trial;
-use crate::variant_runner::{Halt, TrialRunner};
+use crate::variant_runner::{Halt, Shared, TrialRunner};
 
 /// The number of replications with which each load and configuration is first tested.
 pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
@@ -28,6 +27,8 @@ const REQUESTS_MAX: f64 = 3e6;
 /// If it is statistically uncertain whether a configuration passes, it is rerun with this many times as many
 /// replications.
 pub(crate) const REPLICATION_GROWTH: u32 = 4;
+/// Below this margin, a replication has used the error budget of a whole round of eight.
+const HOPELESS: f64 = 1.0 - (REPLICATION_GROWTH * INITIAL_REPLICATIONS) as f64;
 
 /// A configuration to test: a multiple of the current load, and overrides of the scenario's settings.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +47,7 @@ impl Point {
 #[derive(Clone)]
 pub(crate) struct PointOutcome {
     pub(crate) factor: f64,
-    pub(crate) trial: Rc<Trial>,
+    pub(crate) trial: Arc<Trial>,
     pub(crate) loss: Loss,
     /// The overrides of the trial.
     pub(crate) overrides: Vec<String>,
@@ -60,7 +61,7 @@ pub(crate) struct System<'a> {
     pub(crate) load: &'a Load<'a>,
     pub(crate) losses: Vec<Loss>,
     /// The pod, node or zone losses found to matter so far. Searches simulate only these.
-    pub(crate) active: RefCell<Vec<Loss>>,
+    pub(crate) active: Shared<Vec<Loss>>,
 }
 
 impl<'a> System<'a> {
@@ -122,7 +123,7 @@ impl<'a> System<'a> {
     /// Simulates each configuration in `points` under the active pod, node or zone losses, and returns its worst
     /// outcome.
     pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<PointOutcome>, Halt> {
-        let active = self.active.borrow();
+        let active = self.active.lock().clone();
         Ok(self.test_each(points, &active, replications)?.chunks(active.len()).map(worst).collect())
     }
 
@@ -130,9 +131,23 @@ impl<'a> System<'a> {
         Ok(self.test_all(std::slice::from_ref(point), replications)?.remove(0))
     }
 
+    /// The number of replications for a trial that only steers a search, in place of `full`.
+    pub(crate) fn steering(&self, full: u32) -> u32 {
+        if self.runner.takes_shortcuts() { 1 } else { full }
+    }
+
+    /// The outcome of one replication of `point`, if it fails by so much that more could not make it pass.
+    fn hopeless(&self, point: &Point) -> Result<Option<PointOutcome>, Halt> {
+        let first = self.test(point, self.steering(INITIAL_REPLICATIONS))?;
+        Ok((first.trial.margin() < HOPELESS && first.trial.is_certain()).then_some(first))
+    }
+
     /// Tests the configuration `point` with increasing replications, up to `most`, until its pass or failure is
     /// statistically significant.
     pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<PointOutcome, Halt> {
+        if let Some(hopeless) = self.hopeless(point)? {
+            return Ok(hopeless);
+        }
         let mut replications = INITIAL_REPLICATIONS;
         loop {
             let outcome = self.test(point, replications)?;
@@ -163,14 +178,13 @@ impl<'a> System<'a> {
     /// Tests `point` under the pod, node or zone losses that are not yet in `active`. The worst of these is added to
     /// `active` if the checks fail under it, or if `active` is empty. Returns whether a loss was added.
     pub(crate) fn add_worst_loss(&self, point: &Point, replications: u32) -> Result<bool, Halt> {
-        let others: Vec<Loss> =
-            self.losses.iter().filter(|loss| !self.active.borrow().contains(loss)).cloned().collect();
+        let others: Vec<Loss> = self.losses.iter().filter(|loss| !self.active.lock().contains(loss)).cloned().collect();
         if others.is_empty() {
             return Ok(false);
         }
         let outcome = worst(&self.test_each(std::slice::from_ref(point), &others, replications)?);
-        let matters = !outcome.trial.passes() || self.active.borrow().is_empty();
-        self.active.borrow_mut().extend(matters.then_some(outcome.loss));
+        let matters = !outcome.trial.passes() || self.active.lock().is_empty();
+        self.active.lock().extend(matters.then_some(outcome.loss));
         Ok(matters)
     }
 }

@@ -1,7 +1,6 @@
 //! A trial: the assessment of one variant of a scenario, and the metrics that planning needs from its replications.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 use std::sync::Arc;
 
 use gameday_analysis::assessment::{AssessedCheck, Assessment, Evidence, assess};
@@ -22,6 +21,7 @@ const KEPT: [(&str, &[&str]); 4] = [
 /// What planning keeps of one replication.
 pub(crate) struct Replication {
     evidence: Arc<Evidence>,
+    digest: u64,
     metrics: Vec<([String; 3], f64)>,
 }
 
@@ -36,7 +36,7 @@ impl Replication {
         let peaks =
             evidence.cpu_peaks.iter().map(|(name, peak)| (["service", name, "cpu.peak"].map(str::to_owned), *peak));
         let metrics = cell.figures.into_iter().filter(|(key, value)| is_kept(key) && value.is_finite()).chain(peaks);
-        Replication { metrics: metrics.collect(), evidence }
+        Replication { metrics: metrics.collect(), evidence, digest: cell.digest }
     }
 }
 
@@ -44,6 +44,8 @@ impl Replication {
 pub(crate) struct Trial {
     pub(crate) assessment: Assessment,
     pub(crate) evidence: Vec<Arc<Evidence>>,
+    /// The hash of all events of each replication.
+    pub(crate) digests: Vec<u64>,
     /// Why the variant is invalid, or exceeded a limit of the simulator.
     pub(crate) error: Option<String>,
     /// The causes of the worst incident, root cause first, as (where it occurred, description).
@@ -58,13 +60,14 @@ impl Trial {
         Trial {
             assessment: assess(&[&evidence]),
             evidence: vec![evidence],
+            digests: Vec::new(),
             error: Some(error),
             causes: Vec::new(),
             metrics: Vec::new(),
         }
     }
 
-    pub(crate) fn new(replications: &[Rc<Replication>]) -> Trial {
+    pub(crate) fn new(replications: &[Arc<Replication>]) -> Trial {
         let evidence: Vec<&Evidence> = replications.iter().map(|own| &*own.evidence).collect();
         if let Some(error) = evidence.iter().find_map(|own| own.incomplete.clone()) {
             return Trial::failed(error);
@@ -83,6 +86,7 @@ impl Trial {
         Trial {
             assessment: assess(&evidence),
             evidence: replications.iter().map(|own| Arc::clone(&own.evidence)).collect(),
+            digests: replications.iter().map(|own| own.digest).collect(),
             error: None,
             causes: evidence
                 .iter()

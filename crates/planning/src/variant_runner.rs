@@ -1,11 +1,9 @@
 //! Runs variants of a scenario, caching the results in a study's store so that each is simulated at most once.
 
 use std::borrow::Cow;
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::rc::Rc;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::{fmt, io};
 
 use gameday_analysis::{Template, record};
@@ -26,13 +24,20 @@ pub struct Runner<'a> {
     store: &'a dyn Store,
     progress: &'a dyn Progress,
     stop: &'a AtomicBool,
+    takes_shortcuts: bool,
 }
 
 impl<'a> Runner<'a> {
     /// Creates a runner that uses the current rayon thread pool until `stop` is set. Pass `&()` as `store` to keep no
     /// results, or as `progress` to report none.
     pub fn new(store: &'a dyn Store, progress: &'a dyn Progress, stop: &'a AtomicBool) -> Runner<'a> {
-        Runner { store, progress, stop }
+        Runner { store, progress, stop, takes_shortcuts: true }
+    }
+
+    /// Sets whether to skip the simulations that are not needed for the answer, which is the default.
+    #[must_use]
+    pub fn with_shortcuts(self, takes_shortcuts: bool) -> Runner<'a> {
+        Runner { takes_shortcuts, ..self }
     }
 }
 
@@ -72,12 +77,36 @@ pub(crate) enum Halt {
     Store(io::Error),
 }
 
+/// A value that several threads change.
+#[derive(Default)]
+pub(crate) struct Shared<T>(Mutex<T>);
+
+impl<T> Shared<T> {
+    pub(crate) fn new(value: T) -> Shared<T> {
+        Shared(Mutex::new(value))
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, T> {
+        self.0.lock().expect("no thread panics while it holds the lock")
+    }
+}
+
+impl<T: Clone> Clone for Shared<T> {
+    fn clone(&self) -> Shared<T> {
+        Shared::new(self.lock().clone())
+    }
+}
+
+/// Threads can share a runner while they make the same [assumption](TrialRunner::assuming). Otherwise each needs a
+/// [fork](TrialRunner::fork).
 pub(crate) struct TrialRunner<'a> {
     runner: Runner<'a>,
-    replications: RefCell<BTreeMap<CellName, Rc<Replication>>>,
+    replications: Shared<BTreeMap<CellName, Arc<Replication>>>,
     /// The trials so far, by variant and number of replications.
-    trials: RefCell<BTreeMap<(Fingerprint, u32), Rc<Trial>>>,
-    assumed: RefCell<Assumed>,
+    trials: Shared<BTreeMap<(Fingerprint, u32), Arc<Trial>>>,
+    assumed: Shared<Assumed>,
+    /// The replications that this runner and its forks have used.
+    used: Arc<Shared<BTreeSet<CellName>>>,
 }
 
 /// What trials assume of the unknowns of their scenario.
@@ -95,28 +124,25 @@ pub(crate) enum Assumed {
 impl Assumed {
     pub(crate) const ESTIMATES: Assumed = Assumed::Values(BTreeMap::new());
 
-    /// The scenario with the assumed values, or `None` if it stays as it is.
-    fn apply(&self, loaded: &Loaded) -> Result<Option<Loaded>, String> {
+    /// The scenario with the assumed values.
+    fn apply(&self, mut loaded: Loaded) -> Result<Loaded, String> {
         let unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
-        let values = match self {
-            Assumed::Values(values) if !unknowns.is_empty() => values,
-            Assumed::Guesses if !unknowns.is_empty() => {
-                let mut loaded = loaded.clone();
-                loaded.inputs.extensions.trust_guesses();
-                return Ok(Some(loaded));
+        match self {
+            Assumed::Values(values) if !unknowns.is_empty() => {
+                let values = unknowns.iter().filter_map(|(name, own)| Some((&own.range, values.get(*name)?.as_str())));
+                let (scenario, inputs) = assume(&loaded.scenario, &loaded.inputs, &Vec::from_iter(values))?;
+                return Ok(Loaded { scenario, inputs, text: loaded.text, guesses: Vec::new() });
             }
-            _ => return Ok(None),
-        };
-        let values = unknowns.iter().filter_map(|(name, own)| Some((&own.range, values.get(*name)?.as_str())));
-        let values = Vec::from_iter(values);
-        let (scenario, inputs) = assume(&loaded.scenario, &loaded.inputs, &values)?;
-        Ok(Some(Loaded { scenario, inputs, text: loaded.text.clone(), guesses: Vec::new() }))
+            Assumed::Guesses if !unknowns.is_empty() => loaded.inputs.extensions.trust_guesses(),
+            _ => {}
+        }
+        Ok(loaded)
     }
 }
 
 /// The fingerprints of the variants of one template that have been loaded, by their overrides and assumptions.
 #[derive(Default)]
-pub(crate) struct KnownVariants(RefCell<BTreeMap<(Vec<String>, Assumed), Fingerprint>>);
+pub(crate) struct KnownVariants(Shared<BTreeMap<(Vec<String>, Assumed), Fingerprint>>);
 
 /// A variant to simulate, and the seed that replaces its own, if any.
 type Job = (Arc<Loaded>, Option<u64>);
@@ -125,23 +151,33 @@ impl<'a> TrialRunner<'a> {
     pub(crate) fn new(runner: Runner<'a>) -> TrialRunner<'a> {
         TrialRunner {
             runner,
-            replications: RefCell::default(),
-            trials: RefCell::default(),
-            assumed: RefCell::default(),
+            replications: Shared::default(),
+            trials: Shared::default(),
+            assumed: Shared::default(),
+            used: Arc::default(),
         }
+    }
+
+    /// A runner with the same store and the current assumption, whose memory is freed when it is dropped.
+    pub(crate) fn fork(&self) -> TrialRunner<'a> {
+        TrialRunner { assumed: self.assumed.clone(), used: Arc::clone(&self.used), ..TrialRunner::new(self.runner) }
+    }
+
+    pub(crate) fn takes_shortcuts(&self) -> bool {
+        self.runner.takes_shortcuts
     }
 
     /// Does `work`, whose trials make the given assumption.
     pub(crate) fn assuming<T>(&self, assumed: Assumed, work: impl FnOnce() -> T) -> T {
-        let before = self.assumed.replace(assumed);
+        let before = std::mem::replace(&mut *self.assumed.lock(), assumed);
         let result = work();
-        self.assumed.replace(before);
+        *self.assumed.lock() = before;
         result
     }
 
     /// The total number of replications so far over all scenario variants, whether simulated or read from the store.
     pub(crate) fn runs(&self) -> u64 {
-        self.replications.borrow().len() as u64
+        self.used.lock().len() as u64
     }
 
     /// Returns `Halt::Stopped` if the stop flag is set.
@@ -155,7 +191,7 @@ impl<'a> TrialRunner<'a> {
         template: &Template,
         variants: &[Vec<String>],
         replications: u32,
-    ) -> Result<Vec<Rc<Trial>>, Halt> {
+    ) -> Result<Vec<Arc<Trial>>, Halt> {
         let mut trials = Vec::new();
         for batch in variants.chunks(BATCH_SIZE) {
             let mut points = Vec::new();
@@ -181,21 +217,22 @@ impl<'a> TrialRunner<'a> {
         &self,
         (template, known): (&Template, &KnownVariants),
         variants: &[(Vec<String>, Vec<u64>)],
-    ) -> Result<Vec<Vec<Rc<Trial>>>, Halt> {
+    ) -> Result<Vec<Vec<Arc<Trial>>>, Halt> {
         let mut trials = Vec::new();
         for batch in variants.chunks(BATCH_SIZE) {
             let mut points = Vec::new();
             let mut jobs = BTreeMap::new();
             for (overrides, seeds) in batch {
                 self.check_stop()?;
-                let key = (overrides.clone(), self.assumed.borrow().clone());
+                let key = (overrides.clone(), self.assumed.lock().clone());
                 let has_run = |point: &Fingerprint| {
-                    seeds.iter().all(|seed| self.trials.borrow().contains_key(&(with_seed(*point, *seed), 1)))
+                    seeds.iter().all(|seed| self.trials.lock().contains_key(&(with_seed(*point, *seed), 1)))
                 };
-                let finished = known.0.borrow().get(&key).copied().filter(has_run);
+                let point = known.0.lock().get(&key).copied();
+                let finished = point.filter(has_run);
                 let load = || {
                     let (point, loaded) = self.load(template, overrides)?;
-                    known.0.borrow_mut().insert(key, point);
+                    known.0.lock().insert(key, point);
                     jobs.extend(seeds.iter().map(|seed| (with_seed(point, *seed), (Arc::clone(&loaded), Some(*seed)))));
                     Ok(point)
                 };
@@ -213,43 +250,50 @@ impl<'a> TrialRunner<'a> {
     /// A variant under the current assumption, or why it is invalid.
     fn load(&self, template: &Template, overrides: &[String]) -> Result<(Fingerprint, Arc<Loaded>), String> {
         let loaded = template.load(overrides).map_err(|errors| errors.0[0].message.clone())?;
-        Ok(match self.assumed.borrow().apply(&loaded)? {
-            Some(assumed) => (Fingerprint::of(&assumed), Arc::new(assumed)),
-            None => (template.fingerprint(&loaded, overrides), Arc::new(loaded)),
-        })
+        let assumed = self.assumed.lock().clone();
+        let loaded = assumed.apply(loaded)?;
+        let point = template.fingerprint(&loaded, overrides);
+        tracing::trace!(point = format!("{:016x}", point.0), ?overrides, "loaded a variant");
+        Ok((point, Arc::new(loaded)))
     }
 
     /// Loads or simulates the first `replications` of each job, unless they are in memory.
     fn simulate(&self, jobs: &BTreeMap<Fingerprint, Job>, replications: u32) -> Result<(), Halt> {
-        let Runner { store, progress, stop } = self.runner;
+        let Runner { store, progress, stop, .. } = self.runner;
         let all = jobs.keys().flat_map(|point| names(*point, replications));
-        let new: Vec<CellName> = all.filter(|name| !self.replications.borrow().contains_key(name)).collect();
+        let new: Vec<CellName> = all.filter(|name| !self.replications.lock().contains_key(name)).collect();
         progress.planned(new.len());
         let get = |name: &CellName| {
             let simulate = || {
                 let (loaded, seed) = &jobs[&name.point];
                 let mut loaded = Cow::Borrowed(&**loaded);
                 seed.iter().for_each(|seed| loaded.to_mut().scenario.seed = *seed);
-                record::simulate(&loaded, name.replication, None, progress, stop)
+                let record = record::simulate(&loaded, name.replication, None, progress, stop)?;
+                tracing::debug!(%name, events = record.cell.events, "simulated a replication");
+                Some(record)
             };
             Ok(once((store, stop), *name, || progress.advanced(1.0, 0), Some(simulate))?.map(Replication::new))
         };
         for (result, name) in gather(&new, get).map_err(Halt::Store)?.into_iter().zip(new) {
             let ClaimResult::Done(replication) = result else { return Err(Halt::Stopped) };
-            self.replications.borrow_mut().insert(name, Rc::new(replication));
+            self.used.lock().insert(name);
+            self.replications.lock().insert(name, Arc::new(replication));
         }
         Ok(())
     }
 
-    fn trial(&self, point: Result<Fingerprint, String>, replications: u32) -> Rc<Trial> {
+    fn trial(&self, point: Result<Fingerprint, String>, replications: u32) -> Arc<Trial> {
         let point = match point {
             Ok(point) => point,
-            Err(error) => return Rc::new(Trial::failed(error)),
+            Err(error) => return Arc::new(Trial::failed(error)),
         };
-        let known = self.replications.borrow();
-        let assess =
-            || Rc::new(Trial::new(&Vec::from_iter(names(point, replications).map(|name| Rc::clone(&known[&name])))));
-        Rc::clone(self.trials.borrow_mut().entry((point, replications)).or_insert_with(assess))
+        if let Some(trial) = self.trials.lock().get(&(point, replications)) {
+            return Arc::clone(trial);
+        }
+        let all = Vec::from_iter(names(point, replications).map(|name| Arc::clone(&self.replications.lock()[&name])));
+        let trial = Arc::new(Trial::new(&all));
+        self.trials.lock().insert((point, replications), Arc::clone(&trial));
+        trial
     }
 }
 

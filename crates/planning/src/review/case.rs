@@ -6,6 +6,7 @@ use import::changes::Action;
 use import::layout::{IS_TEMPLATE, Snapshot};
 use language::text::Diagnostics;
 
+use super::independent_groups::LeftOut;
 use super::regression_attribution::IntermediateVersions;
 use super::renames::Rename;
 use super::results::{Mistake, Review, ReviewedChange};
@@ -30,6 +31,8 @@ pub(super) struct Case<'a> {
     pub(super) accepted: &'a BTreeMap<String, String>,
     /// Whether to stop as soon as no drill has been worse, because only a regression is of interest.
     pub(super) is_quick: bool,
+    /// The parts of the system that neither version includes, because they cannot affect the question.
+    pub(super) left_out: Option<&'a LeftOut>,
 }
 
 impl Case<'_> {

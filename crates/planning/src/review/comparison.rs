@@ -1,7 +1,9 @@
 //! Runs the same fault drills on the old and new versions of a system, with the same seeds. It adds seeds until each
 //! harm metric clearly differs or clearly does not.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use gameday_analysis::assessment::{Assessment, assess};
 use language::schema::Scenario;
@@ -12,7 +14,8 @@ use sim_core::stats::mean;
 
 use super::Case;
 use super::drill::{CRASH_AFTER, Drill, Kind};
-use super::harm_metrics::{Judgement, Measure, judge};
+use super::harm_metrics::{Judgement, Measure, judge, may_be_worse};
+use super::independent_groups::{Groups, LeftOut};
 use super::results::{Effect, Finding};
 use super::shared_conditions::Candidate;
 use super::smaller_margins::timeouts;
@@ -26,16 +29,20 @@ const SEED_GROWTH: u32 = 3;
 
 /// The results of one version in one fault drill, indexed by seed and then by variant of the drill (such as each lost
 /// zone).
-pub(super) struct Runs(Vec<Vec<Rc<Trial>>>);
+pub(super) struct Runs {
+    trials: Vec<Vec<Arc<Trial>>>,
+    /// The workloads whose requests count: those that both versions have, and that the drill can affect.
+    pub(super) workloads: Vec<String>,
+}
 
 impl Runs {
     pub(super) fn first(&self) -> &Trial {
-        &self.0[0][0]
+        &self.trials[0][0]
     }
 
     /// The run with the largest `value`, and the indices of its seed and its variant.
     pub(super) fn worst(&self, value: &dyn Fn(&Trial) -> f64) -> (&Trial, (usize, usize)) {
-        let parts = self.0[0].len();
+        let parts = self.trials[0].len();
         let all = Vec::from_iter(self.trials());
         let at = (0..all.len()).rev().max_by(|a, b| value(all[*a]).total_cmp(&value(all[*b]))).unwrap_or(0);
         (all[at], (at / parts, at % parts))
@@ -43,11 +50,13 @@ impl Runs {
 
     /// The largest mean of `value` over the seeds that any variant of the drill has.
     pub(super) fn mean_of_worst_variant(&self, value: &dyn Fn(&Trial) -> f64) -> f64 {
-        (0..self.0[0].len()).map(|part| mean(self.0.iter().map(|parts| value(&parts[part])))).fold(0.0, f64::max)
+        (0..self.trials[0].len())
+            .map(|part| mean(self.trials.iter().map(|parts| value(&parts[part]))))
+            .fold(0.0, f64::max)
     }
 
     fn trials(&self) -> impl Iterator<Item = &Trial> {
-        self.0.iter().flatten().map(|trial| &**trial)
+        self.trials.iter().flatten().map(|trial| &**trial)
     }
 
     /// Assesses all runs as the replications of one scenario.
@@ -60,9 +69,39 @@ impl Runs {
         self.trials().find_map(|trial| trial.error.as_deref())
     }
 
-    /// For each seed, the mean of `value` over the variants of the fault drill, such as each lost zone.
-    fn values(&self, value: &dyn Fn(&Trial) -> f64) -> Vec<f64> {
-        self.0.iter().map(|parts| mean(parts.iter().map(|trial| value(trial)))).collect()
+    /// For each seed, the mean of `measure` over the variants of the fault drill, such as each lost zone.
+    pub(super) fn values(&self, measure: &Measure) -> Vec<f64> {
+        let value = |trial: &Arc<Trial>| measure.value_in(trial, &self.workloads);
+        self.trials.iter().map(|parts| mean(parts.iter().map(value))).collect()
+    }
+
+    /// The mean number of requests per run, and the mean number that failed or were too slow.
+    pub(super) fn traffic(&self) -> (f64, f64) {
+        self.traffic_of(&self.workloads)
+    }
+
+    fn traffic_of(&self, workloads: &[String]) -> (f64, f64) {
+        let all = |trial: &Trial| {
+            let counts = workloads.iter().flat_map(|name| ["requests", "unsent"].map(|count| (name, count)));
+            counts.filter_map(|(name, count)| trial.metric("workload", name, count)).sum()
+        };
+        (mean(self.trials().map(all)), mean(self.trials().map(|trial| Measure::Requests.value_in(trial, workloads))))
+    }
+}
+
+/// The requests of each workload in a run without a fault, and how many of them fail or are too slow.
+#[derive(Clone, Default)]
+pub(super) struct Background(BTreeMap<String, (f64, f64)>);
+
+impl Background {
+    pub(super) fn of(idle: &Runs) -> Background {
+        Background(idle.workloads.chunks(1).map(|own| (own[0].clone(), idle.traffic_of(own))).collect())
+    }
+
+    /// The fraction of the requests in `runs` that would be bad even without their fault.
+    pub(super) fn share_in(&self, runs: &Runs) -> f64 {
+        let own = || runs.workloads.iter().filter_map(|name| self.0.get(name));
+        own().map(|(_, bad)| bad).sum::<f64>() / own().map(|(requests, _)| requests).sum::<f64>().max(1.0)
     }
 }
 
@@ -96,26 +135,57 @@ pub(super) struct DrillComparison<'a> {
     pub(super) is_imported: bool,
     /// The workloads that both versions have.
     pub(super) workloads: Vec<String>,
-    /// The fraction of the old version's requests that fail or are too slow even without a fault.
-    pub(super) background: f64,
+    pub(super) groups: Rc<Groups>,
+    /// The old version's traffic without a fault.
+    pub(super) background: Background,
     /// The time for which a release that crashes runs first.
     pub(super) crash_after: SimDuration,
     pub(super) assumed: Assumed,
+    /// Whether to spend no runs on finding improvements.
+    pub(super) is_one_sided: bool,
 }
 
 impl<'a> DrillComparison<'a> {
-    /// Compares the versions of `case`, whose scenarios are `old` and `new`.
-    pub(super) fn new(runner: &'a TrialRunner<'a>, case: &Case<'_>, [old, new]: [&Scenario; 2]) -> DrillComparison<'a> {
-        DrillComparison {
+    /// Compares the versions of `case`, which have been prepared as `sides`. `None` if one is invalid.
+    pub(super) fn new(
+        runner: &'a TrialRunner<'a>,
+        case: &Case<'_>,
+        sides: [&Candidate; 2],
+    ) -> Option<DrillComparison<'a>> {
+        let [old, new] = [sides[0].scenario()?, sides[1].scenario()?];
+        Some(DrillComparison {
             runner,
             seed: case.seed.unwrap_or(old.seed),
             cap: case.cap,
             is_imported: case.base.snapshot().is_some(),
             workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
-            background: 0.0,
+            groups: Rc::new(Groups::of(sides.map(Candidate::tree).each_ref())),
+            background: Background::default(),
             crash_after: CRASH_AFTER,
             assumed: Assumed::Guesses,
-        }
+            is_one_sided: false,
+        })
+    }
+
+    /// The same comparison, in which every drill covers the whole system.
+    pub(super) fn undivided(&self) -> DrillComparison<'a> {
+        DrillComparison { groups: Rc::default(), ..self.clone() }
+    }
+
+    /// The parts of the system whose results do not count in `drill`.
+    pub(super) fn left_out(&self, drill: &Drill) -> LeftOut {
+        let left_out = match (&drill.subject, &drill.kind) {
+            (Some(subject), _) => self.groups.apart_from(subject.name()),
+            (None, Kind::NoFault) => self.groups.unchanged(),
+            (None, _) => LeftOut::new(),
+        };
+        if self.workloads.iter().all(|name| left_out.contains(name)) { LeftOut::new() } else { left_out }
+    }
+
+    /// Calls `work` with as much of `version` as `drill` needs.
+    pub(super) fn with_needed<T>(&self, version: &Candidate, drill: &Drill, work: impl FnOnce(&Candidate) -> T) -> T {
+        let reduced = self.runner.takes_shortcuts().then(|| version.without(&self.left_out(drill))).flatten();
+        work(reduced.as_deref().unwrap_or(version))
     }
 
     /// The seed with the index `number`. It is short enough to read and type.
@@ -130,38 +200,59 @@ impl<'a> DrillComparison<'a> {
         parts
     }
 
-    /// Runs each drill with its number of seeds. Returns the trials by variant of a drill, and then by seed.
-    fn trials(&self, version: &Candidate, drills: &[(&Drill, u32)]) -> Result<Vec<Vec<Rc<Trial>>>, Halt> {
-        let variants = drills.iter().flat_map(|(drill, count)| {
-            let seeds = Vec::from_iter((0..*count).map(|number| self.seed_at(number)));
-            self.parts(version, drill).into_iter().map(move |part| (part, seeds.clone()))
-        });
-        let run = || self.runner.run_seeds((&version.template, &version.variants), &Vec::from_iter(variants));
-        self.runner.assuming(self.assumed.clone(), run)
+    /// Runs each drill with its number of seeds. Returns the trials by variant of a drill, and then by seed. The drills must
+    /// leave out the same parts.
+    fn trials(&self, version: &Candidate, drills: &[(&Drill, u32)]) -> Result<Vec<Vec<Arc<Trial>>>, Halt> {
+        self.with_needed(version, drills[0].0, |version| {
+            let variants = drills.iter().flat_map(|(drill, count)| {
+                let seeds = Vec::from_iter((0..*count).map(|number| self.seed_at(number)));
+                self.parts(version, drill).into_iter().map(move |part| (part, seeds.clone()))
+            });
+            let run = || self.runner.run_seeds((&version.template, &version.variants), &Vec::from_iter(variants));
+            self.runner.assuming(self.assumed.clone(), run)
+        })
     }
 
     pub(super) fn run(&self, version: &Candidate, drill: &Drill, seeds: u32) -> Result<Runs, Halt> {
         let parts = self.trials(version, &[(drill, seeds)])?;
-        Ok(Runs((0..seeds as usize).map(|seed| parts.iter().map(|part| Rc::clone(&part[seed])).collect()).collect()))
+        let trials =
+            (0..seeds as usize).map(|seed| parts.iter().map(|part| Arc::clone(&part[seed])).collect()).collect();
+        let left_out = self.left_out(drill);
+        Ok(Runs {
+            trials,
+            workloads: self.workloads.iter().filter(|name| !left_out.contains(*name)).cloned().collect(),
+        })
     }
 
-    /// Runs the first seeds of many fault drills in one batch, to keep all threads busy. Later comparisons reuse the
+    /// Runs the first seeds of many fault drills in batches, to keep all threads busy. Later comparisons reuse the
     /// cached results.
-    pub(super) fn warm(&self, version: &Candidate, drills: &[(&Drill, u32)]) -> Result<(), Halt> {
-        self.trials(version, drills).map(drop)
-    }
-
-    pub(super) fn values(&self, runs: &Runs, measure: &Measure) -> Vec<f64> {
-        runs.values(&|trial| measure.value_in(trial, &self.workloads))
-    }
-
-    /// The mean number of requests per run, and the mean number that failed or were too slow.
-    pub(super) fn traffic(&self, runs: &Runs) -> (f64, f64) {
-        let all = |trial: &Trial| {
-            let counts = self.workloads.iter().flat_map(|name| ["requests", "unsent"].map(|count| (name, count)));
-            counts.filter_map(|(name, count)| trial.metric("workload", name, count)).sum()
+    pub(super) fn warm(&self, sides: [&Candidate; 2], drills: &[(&Drill, u32)]) -> Result<(), Halt> {
+        let run = |version, drills: &[(&Drill, u32)]| {
+            let mut batches = drills.chunk_by(|a, b| self.left_out(a.0) == self.left_out(b.0));
+            batches.try_for_each(|batch| self.trials(version, batch).map(drop))
         };
-        (mean(runs.values(&all)), mean(self.values(runs, &Measure::Requests)))
+        run(sides[1], drills)?;
+        let mut open = Vec::new();
+        for (drill, seeds) in drills {
+            open.extend((!self.is_settled_by(sides[1], drill, *seeds)?).then_some((*drill, *seeds)));
+        }
+        run(sides[0], &open)
+    }
+
+    /// Whether the old version need not run `drill`, because the `new` one has no harm in it and so cannot be worse.
+    fn is_settled_by(&self, new: &Candidate, drill: &Drill, seeds: u32) -> Result<bool, Halt> {
+        if !self.is_one_sided || drill.subject.is_none() {
+            return Ok(false);
+        }
+        let runs = self.run(new, drill, seeds)?;
+        let is_zero = |measure: &Measure| runs.values(measure).iter().all(|value| *value == 0.0);
+        Ok(runs.error().is_none() && Measure::all(drill, runs.first()).iter().all(is_zero))
+    }
+
+    /// Whether both versions have the very same events in the first seed of `drill`, so that it does not use their difference.
+    pub(super) fn is_unaffected(&self, sides: [&Candidate; 2], drill: &Drill) -> Result<bool, Halt> {
+        let [old, new] = [self.run(sides[0], drill, 1)?, self.run(sides[1], drill, 1)?];
+        Ok(old.trials().map(|trial| &trial.digests).eq(new.trials().map(|trial| &trial.digests)))
     }
 
     /// Returns the harm metrics that differ between the two versions in a fault drill, or the reason why it cannot run.
@@ -173,24 +264,31 @@ impl<'a> DrillComparison<'a> {
         mut seeds: u32,
     ) -> Result<Result<Vec<Difference>, String>, Halt> {
         let mut found = Vec::new();
+        if self.is_settled_by(sides[1], drill, seeds)? {
+            return Ok(Ok(found));
+        }
         let mut open = None;
         loop {
             let [base, head] = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
             if let Some(error) = base.error().or(head.error()) {
                 return Ok(Err(error.to_owned()));
             }
-            let traffic = self.traffic(&base);
+            let traffic = base.traffic();
             let is_first = seeds < CONFIRMING.min(self.cap);
-            let background =
-                if matches!(drill.kind, Kind::NoFault | Kind::AsWritten) { 0.0 } else { self.background * traffic.0 };
-            let fewer_bad = traffic.1 - self.traffic(&head).1;
-            let traffic = (traffic.0 * reach(base.first(), drill), traffic.1);
+            let background = if matches!(drill.kind, Kind::NoFault | Kind::AsWritten) {
+                0.0
+            } else {
+                self.background.share_in(&base) * traffic.0
+            };
+            let fewer_bad = traffic.1 - head.traffic().1;
+            let traffic = (traffic.0 * reach(&base, drill), traffic.1);
             let mut measures = open.take().unwrap_or_else(|| Measure::all(drill, base.first()));
             measures.retain(|measure| *measure != Measure::Hanging || !differ_in_room_only(sides));
             measures.retain(|measure| {
-                let [base, head] = [&base, &head].map(|runs| self.values(runs, measure));
+                let [base, head] = [&base, &head].map(|runs| runs.values(measure));
                 let floor = measure.floor(drill, traffic, background) + measure.excused(fewer_bad);
                 let effect = match judge(&base, &head, floor, is_first) {
+                    Judgement::Open(_) if self.is_one_sided && !may_be_worse(&base, &head, floor) => return false,
                     Judgement::Open(_) if seeds < self.cap => return true,
                     Judgement::Open(true) => Effect::Undecided,
                     Judgement::Open(false) | Judgement::Same => return false,
@@ -218,9 +316,11 @@ impl<'a> DrillComparison<'a> {
 
     /// The scenario of one run of `drill`, given as the indices of its seed and its variant.
     pub(super) fn scenario(&self, version: &Candidate, drill: &Drill, (seed, part): (usize, usize)) -> String {
-        let mut overrides = self.parts(version, drill).swap_remove(part);
-        overrides.extend([format!("seed={}", self.seed_at(seed as u32)), format!("name={:?}", drill.name().drill)]);
-        version.template.load(&overrides).map(|loaded| loaded.text).unwrap_or_default()
+        self.with_needed(version, drill, |version| {
+            let mut overrides = self.parts(version, drill).swap_remove(part);
+            overrides.extend([format!("seed={}", self.seed_at(seed as u32)), format!("name={:?}", drill.name().drill)]);
+            version.template.load(&overrides).map(|loaded| loaded.text).unwrap_or_default()
+        })
     }
 
     /// Builds the review finding for a difference, including the run in which it is largest. The responsible changes
@@ -230,15 +330,15 @@ impl<'a> DrillComparison<'a> {
         let seeds = base.len() as u32;
         let runs = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
         let sign = difference.size().signum();
-        let parts = runs[0].0[0].len();
+        let parts = runs[0].trials[0].len();
         let gap = |at: &usize| {
             let [old, new] =
-                runs.each_ref().map(|runs| measure.value_in(&runs.0[at / parts][at % parts], &self.workloads));
+                runs.each_ref().map(|runs| measure.value_in(&runs.trials[at / parts][at % parts], &runs.workloads));
             sign * (new - old)
         };
         let at = (0..seeds as usize * parts).rev().max_by(|a, b| gap(a).total_cmp(&gap(b))).unwrap_or(0);
         let scenarios = sides.map(|side| self.scenario(side, drill, (at / parts, at % parts)));
-        let worse = &runs[usize::from(sign > 0.0)].0[at / parts][at % parts];
+        let worse = &runs[usize::from(sign > 0.0)].trials[at / parts][at % parts];
         Ok(Finding {
             drill: drill.name(),
             description: drill.describe(),
@@ -247,7 +347,7 @@ impl<'a> DrillComparison<'a> {
             base: crate::load_scaling::rounded(mean(base.iter().copied())),
             head: crate::load_scaling::rounded(mean(head.iter().copied())),
             reverted: None,
-            requests: matches!(measure, Measure::Requests | Measure::Hanging).then(|| self.traffic(&runs[1]).0.round()),
+            requests: matches!(measure, Measure::Requests | Measure::Hanging).then(|| runs[1].traffic().0.round()),
             effect: *effect,
             seeds,
             changes: Vec::new(),
@@ -287,10 +387,12 @@ fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
     found
 }
 
-/// The fraction of all requests that reach the service targeted by a fault drill.
-fn reach(trial: &Trial, drill: &Drill) -> f64 {
+/// The fraction of the requests in `runs` that reach the service targeted by a fault drill.
+fn reach(runs: &Runs, drill: &Drill) -> f64 {
+    let trial = runs.first();
+    let all: f64 = runs.workloads.iter().filter_map(|name| trial.metric("workload", name, "rate")).sum();
     let own = drill.subject.as_ref().and_then(|subject| trial.metric("service", subject.name(), "rate"));
-    own.zip(trial.metric("run", "", "rate")).map_or(1.0, |(own, all)| (own / all).min(1.0))
+    own.map_or(1.0, |own| (own / all).min(1.0))
 }
 
 /// Whether two versions have the same timeouts, but other numbers of replicas. The larger one then holds more hanging

@@ -119,6 +119,10 @@ impl Drill {
         Drill { kind, ..self.clone() }
     }
 
+    pub(super) fn with_subject(&self, subject: Part) -> Drill {
+        Drill { subject: Some(subject), ..self.clone() }
+    }
+
     /// The update that corresponds to this drill, if it is the rollout of a service whose pod template changes.
     pub(super) fn as_update(&self, sides: [&Candidate; 2]) -> Option<Drill> {
         let name = self.subject.as_ref().filter(|_| self.kind == Kind::Rollout && !self.is_of_caller)?.name();

@@ -241,6 +241,20 @@ pub(super) fn unknowns(sides: [&Candidate; 2]) -> BTreeMap<String, Unknown> {
     all
 }
 
+/// A copy of `version` in which each guessed start-up time is half way to the longest that its service in `old` allows.
+pub(super) fn with_slower_startups(version: &Candidate, old: &Scenario) -> Option<Candidate> {
+    let mut tree = version.tree();
+    for service in tree.at_mut(&["services"]).into_iter().flat_map(Item::members_in_place) {
+        let ends = old.services.get(&service.name).and_then(startup_ends);
+        let Some([_, from, to]) = ends else { continue };
+        let range = Range { guess: Guess::Startups, from, to, unknown: None };
+        range.set_startup(service, ends, range.value(0.5));
+    }
+    let mut slower = Candidate::new("", tree.file(), &version.folder).ok().filter(|own| own.loaded.is_ok())?;
+    (slower.mistakes, slower.unused) = (version.mistakes.clone(), version.unused.clone());
+    Some(slower)
+}
+
 /// The shortest, the guessed and the longest start-up time that the `old` version of a service allows, in seconds.
 fn startup_ends(old: &Service) -> Option<[f64; 3]> {
     let guess = old.pod.startup.as_ref()?.mean(&Default::default()).filter(|seconds| *seconds > 0.0)?;

@@ -158,26 +158,33 @@ pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> J
     if base == head {
         return Judgement::Same;
     }
-    let excess = |more: &[f64], less: &[f64]| -> Vec<f64> {
-        more.iter().zip(less).map(|(more, less)| more - (1.0 + MARGIN) * less - floor).collect()
-    };
-    let worse = excess(head, base);
-    let better = excess(base, head);
+    let worse = excess(head, base, floor);
+    let better = excess(base, head, floor);
     let [old, new] = [base, head].map(|values| mean(values.iter().copied()));
     let is_clear = |excess: &[f64], more: f64, less: f64| {
         (!is_first || more > FIRST_ROUND_FACTOR * less)
             && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)
     };
-    let is_possible = |excess: &[f64]| Interval::of(excess, LEVELS.1).map_or(excess[0], |interval| interval.high) > 0.0;
     if is_clear(&worse, new, old) {
         Judgement::Differs(Effect::Worse)
     } else if is_clear(&better, old, new) {
         Judgement::Differs(Effect::Better)
-    } else if is_possible(&worse) || is_first && mean(better.iter().copied()) > 0.0 {
+    } else if may_be_worse(base, head, floor) || is_first && mean(better.iter().copied()) > 0.0 {
         Judgement::Open(mean(worse.iter().copied()) > 0.0)
     } else {
         Judgement::Same
     }
+}
+
+/// Whether the seeds so far leave it open that `head` is worse than `base`.
+pub(super) fn may_be_worse(base: &[f64], head: &[f64], floor: f64) -> bool {
+    let excess = excess(head, base, floor);
+    Interval::of(&excess, LEVELS.1).map_or(excess[0], |interval| interval.high) > 0.0
+}
+
+/// For each seed, by how much `more` exceeds `less` beyond what counts as the same.
+fn excess(more: &[f64], less: &[f64], floor: f64) -> Vec<f64> {
+    more.iter().zip(less).map(|(more, less)| more - (1.0 + MARGIN) * less - floor).collect()
 }
 
 #[cfg(test)]

@@ -15,9 +15,11 @@ mod data_changes;
 mod drill;
 mod guess_ranges;
 mod harm_metrics;
+mod independent_groups;
 mod known_gaps;
 mod regression_attribution;
 mod renames;
+mod resource_totals;
 mod results;
 mod scenario_versions;
 mod scope;
@@ -133,6 +135,7 @@ impl Proposal {
             cap: *cap,
             accepted,
             is_quick: false,
+            left_out: None,
         }
     }
 }

@@ -126,7 +126,7 @@ fn explains(
     let seeds = difference.base.len().min(SEEDS_MAX);
     let size = difference.size();
     let runs = comparison.run(version, &difference.drill, seeds as u32)?;
-    let own = comparison.values(&runs, &difference.measure);
+    let own = runs.values(&difference.measure);
     let (more, less, least) = match way {
         Confirmation::Reverting => (&difference.head, &own, SHARES.0),
         Confirmation::Applying => (&own, &difference.base, SHARES.1),

@@ -9,7 +9,7 @@ use std::path::Path;
 use gameday_analysis::assessment::break_even;
 use sim_core::stats::mean;
 
-use super::comparison::{Difference, DrillComparison};
+use super::comparison::{Background, Difference, DrillComparison};
 use super::drill::{Drill, Kind};
 use super::guess_ranges::{Guess, Range, time};
 use super::results::{DecisiveGuess, Effect, GuessReport};
@@ -48,7 +48,7 @@ impl<'a> Pair<'a> {
         for range in Range::all(self.sides[0].0, self.sides[1].0).iter().filter(|own| own.is_unfavourable()) {
             let Some((end, varied)) = self.end(range, 0, report)? else { continue };
             let drills = Vec::from_iter(drills.iter().filter(|own| !has_own_load(own)).map(|own| (own, 1)));
-            varied.sides.iter().try_for_each(|side| varied.comparison.warm(side, &drills))?;
+            varied.comparison.warm(varied.sides.each_ref(), &drills)?;
             for (drill, _) in drills {
                 if self.is_worse(&varied, drill)? {
                     let guess = self.decisive(range, end, &|varied| self.is_worse(varied, drill))?;
@@ -95,6 +95,7 @@ impl<'a> Pair<'a> {
         let scenarios = [self.sides[0].0.scenario()?, self.sides[1].0.scenario()?];
         let sides = [range.apply(share, self.sides[0], scenarios)?, range.apply(share, self.sides[1], scenarios)?];
         let mut comparison = DrillComparison { cap: self.comparison.cap.min(SEEDS_MAX), ..self.comparison.clone() };
+        comparison.is_one_sided = comparison.runner.takes_shortcuts();
         if range.guess == Guess::CrashTime {
             comparison.crash_after = time(range.value(share));
         } else if let Some(assumption) = range.assumption(share) {
@@ -110,9 +111,10 @@ impl<'a> Pair<'a> {
         let works_at = |share: f64| {
             let Some(mut varied) = self.at(range, share) else { return Ok(None) };
             let idle = varied.comparison.run(&varied.sides[working], &Drill::of_system(Kind::NoFault), 1)?;
-            let (requests, bad) = self.comparison.traffic(&idle);
-            varied.comparison.background = bad / requests.max(1.0);
-            let works = idle.error().is_none() && bad <= (self.comparison.background + BAD_MAX) * requests;
+            let (requests, bad) = idle.traffic();
+            varied.comparison.background = Background::of(&idle);
+            let works =
+                idle.error().is_none() && bad <= (self.comparison.background.share_in(&idle) + BAD_MAX) * requests;
             Ok(works.then_some((share, varied)))
         };
         let mut found = ENDS.into_iter().find_map(|share| works_at(share).transpose()).transpose()?;
@@ -144,8 +146,11 @@ impl<'a> Pair<'a> {
             Ok(found.iter().any(|difference| effects.contains(&difference.effect)))
         };
         // More seeds must confirm it, because among hundreds of comparisons one is often worse by chance.
-        let confirming =
-            DrillComparison { cap: self.comparison.cap.min(SEEDS_CONFIRMING), ..varied.comparison.clone() };
+        let confirming = DrillComparison {
+            cap: self.comparison.cap.min(SEEDS_CONFIRMING),
+            is_one_sided: false,
+            ..varied.comparison.clone()
+        };
         Ok(varied.sides[1].loaded.is_err()
             || (has(&varied.comparison, 1, &[Effect::Worse])?
                 && has(&confirming, confirming.cap, &[Effect::Worse, Effect::Undecided])?))
@@ -180,6 +185,6 @@ fn is_left(comparison: &DrillComparison<'_>, sides: [&Candidate; 2], regression:
     let seeds = regression.base.len() as u32;
     let [old, new] = sides.map(|side| comparison.run(side, &regression.drill, seeds));
     let runs = [old?, new?];
-    let [old, new] = runs.each_ref().map(|runs| mean(comparison.values(runs, &regression.measure)));
+    let [old, new] = runs.each_ref().map(|runs| mean(runs.values(&regression.measure)));
     Ok(runs.iter().any(|own| own.error().is_some()) || new - old >= LEFT_MIN * regression.size())
 }

@@ -3,7 +3,10 @@
 //! The importer adapts its guesses to the configuration: it lowers the request rate to fit a rate limit, and the
 //! start-up time to fit a probe. That would hide a harmful change, so every version uses the old version's guesses.
 
-use std::path::Path;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use gameday_analysis::Template;
 use gameday_experiments::study::gate;
@@ -15,6 +18,7 @@ use language::text::{self, Diagnostic, Diagnostics, Source};
 use sim_core::Bytes;
 
 use super::Case;
+use super::independent_groups::{LeftOut, leave_out};
 use super::scenario_versions::{Flaw, Version};
 use super::traffic_split::Split;
 use crate::assumptions::{TRAFFIC, match_workloads, rename_workloads};
@@ -39,6 +43,10 @@ pub(super) struct Candidate {
     /// The services that only the user's assumptions file defines. `unused` lists the assumptions that had no effect.
     pub(super) added: Vec<String>,
     pub(super) unused: Vec<String>,
+    /// The folder of the data files.
+    pub(super) folder: PathBuf,
+    /// The results of [`Candidate::without`] so far.
+    reduced: RefCell<BTreeMap<LeftOut, Option<Rc<Candidate>>>>,
 }
 
 impl Candidate {
@@ -52,7 +60,23 @@ impl Candidate {
             has_real_nodes: false,
             added: Vec::new(),
             unused: Vec::new(),
+            folder: folder.to_owned(),
+            reduced: RefCell::default(),
         })
+    }
+
+    pub(super) fn tree(&self) -> Item {
+        Item::parse(self.template.source()).unwrap_or_default()
+    }
+
+    /// This version without some of its parts. `None` if there are none to leave out, or the rest is not valid alone.
+    pub(super) fn without(&self, left_out: &LeftOut) -> Option<Rc<Candidate>> {
+        let build = || {
+            let mut tree = (!left_out.is_empty() && self.loaded.is_ok()).then(|| self.tree())?;
+            leave_out(&mut tree, left_out);
+            Candidate::new("", tree.file(), &self.folder).ok().filter(|own| own.loaded.is_ok()).map(Rc::new)
+        };
+        self.reduced.borrow_mut().entry(left_out.clone()).or_insert_with(build).clone()
     }
 
     pub(super) fn scenario(&self) -> Option<&Scenario> {
@@ -168,6 +192,11 @@ impl<'a> Conditions<'a> {
         let mut scenario = version.scenario.clone();
         ["description", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
         scenario.set("name", Item::string("review"));
+        let no_parts = LeftOut::new();
+        let left_out = self.case.left_out.unwrap_or(&no_parts);
+        if self.case.assumptions.is_none() && self.case.overrides.is_empty() {
+            leave_out(&mut scenario, left_out);
+        }
         let mut source = Source::new(name, scenario.file());
         let mut added = Vec::new();
         let mut unused = Vec::new();
@@ -175,7 +204,10 @@ impl<'a> Conditions<'a> {
             let assumed = assumptions.apply(&source)?;
             (source, added, unused) = (Source::new(name, assumed.text), assumed.added, assumed.unused);
         }
-        Ok((Item::parse(&source.set_all(self.case.overrides)?)?, added, unused))
+        // Assumptions and overrides can name any part, so they need the whole system.
+        let mut scenario = Item::parse(&source.set_all(self.case.overrides)?)?;
+        leave_out(&mut scenario, left_out);
+        Ok((scenario, added, unused))
     }
 
     /// Gives `version` the traffic, checks and guessed values that all versions in the review share. Its data files are

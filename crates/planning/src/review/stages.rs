@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use gameday_analysis::assessment::UNSCORED;
 use gameday_experiments::drills::Part;
-use gameday_syntax::tree::Item;
 use language::schema::{Scenario, split_reference};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::stats::mean;
 
-use super::comparison::{Difference, DrillComparison};
+use super::comparison::{Background, Difference, DrillComparison};
 use super::drill::{Drill, Kind, is_remote};
 use super::guess_ranges::unknowns;
 use super::harm_metrics::Measure;
@@ -23,7 +22,7 @@ use super::shared_conditions::Candidate;
 use super::traffic_surge_size::Surge;
 use super::{Case, blind_spots, known_gaps, trade_offs};
 use crate::load_scaling::rounded;
-use crate::variant_results::{Trial, check_name};
+use crate::variant_results::check_name;
 use crate::variant_runner::{Halt, TrialRunner};
 
 /// The number of seeds in the first round of a fault drill. The first value applies if the drill targets a changed
@@ -58,7 +57,11 @@ impl<'a> ReviewStages<'a> {
     ) -> Option<ReviewStages<'a>> {
         let [old, new] =
             [base.scenario()?, intermediates.head.scenario().filter(|_| !intermediates.head.is_like(base))?];
-        let mut comparison = DrillComparison::new(runner, case, [old, new]);
+        let mut comparison = DrillComparison::new(runner, case, [base, &intermediates.head])?;
+        if !intermediates.conditions.splits.is_empty() {
+            // A service that is split off shares its traffic with the original one, but does not mention it.
+            comparison = comparison.undivided();
+        }
         comparison.workloads.extend(intermediates.conditions.splits.iter().map(|split| split.workload.clone()));
         Some(ReviewStages {
             case,
@@ -73,6 +76,9 @@ impl<'a> ReviewStages<'a> {
 
     pub(super) fn fill(mut self, review: &mut Review) -> Result<(), Halt> {
         let drills = self.plan(review)?;
+        if self.case.is_quick && self.comparison.runner.takes_shortcuts() && !self.has_worse_drill(&drills)? {
+            return self.add_blocked_updates(&drills, review);
+        }
         let mut differences = Vec::new();
         let searched = self.search(&drills, &mut differences, review);
         let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
@@ -98,10 +104,26 @@ impl<'a> ReviewStages<'a> {
             let is_wanted = finding.effect == Effect::Worse && !finding.changes.is_empty();
             if let Some(version) = is_wanted.then(|| self.intermediates.valid_without(&finding.changes)).flatten() {
                 let runs = self.comparison.run(&version, &difference.drill, finding.seeds)?;
-                finding.reverted = Some(rounded(mean(self.comparison.values(&runs, &difference.measure))));
+                finding.reverted = Some(rounded(mean(runs.values(&difference.measure))));
             }
         }
         self.guesses(&drills, &differences, review)
+    }
+
+    /// Whether any of `drills` is worse. That takes fewer runs than finding the improvements too.
+    fn has_worse_drill(&self, drills: &[Drill]) -> Result<bool, Halt> {
+        let comparison = DrillComparison { is_one_sided: true, ..self.comparison.clone() };
+        for drill in drills {
+            // Whether a drill uses the remedy of an audit depends on the kind of drill, and not on the seed.
+            if comparison.is_unaffected(self.sides, drill)? {
+                continue;
+            }
+            let found = comparison.compare(self.sides, drill, first_seeds(drill))?.unwrap_or_default();
+            if found.iter().any(|own| own.effect == Effect::Worse) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Leaves it undecided whether a service's first CPU limit is too low for a surge. The surge is sized by the cores
@@ -139,7 +161,7 @@ impl<'a> ReviewStages<'a> {
     fn add_blocked_updates(&self, drills: &[Drill], review: &mut Review) -> Result<(), Halt> {
         let is_blocked = |side: usize, drill: &Drill| {
             let runs = self.comparison.run(self.sides[side], drill, FIRST_SEEDS.0)?;
-            Ok(self.comparison.values(&runs, &Measure::Harm(Harm::BlockedRollout)).iter().all(|own| *own > 0.0))
+            Ok(runs.values(&Measure::Harm(Harm::BlockedRollout)).iter().all(|own| *own > 0.0))
         };
         for update in drills.iter().filter(|drill| matches!(drill.kind, Kind::Update(_))) {
             let rollout = update.with_kind(Kind::Rollout);
@@ -192,19 +214,21 @@ impl<'a> ReviewStages<'a> {
             self.comparison.run(self.sides[0], &no_fault, FIRST_SEEDS.0)?,
             self.comparison.run(self.sides[1], &no_fault, FIRST_SEEDS.0)?,
         ];
-        let (requests, bad) = self.comparison.traffic(&idle[0]);
-        self.comparison.background = bad / requests.max(1.0);
+        let (requests, bad) = idle[0].traffic();
+        self.comparison.background = Background::of(&idle[0]);
         if requests == 0.0 {
             review.doubts.push("The versions have no traffic in common, so no request was compared.".to_owned());
-        } else if self.comparison.background > BROKEN {
+        } else if bad / requests > BROKEN {
             let cause = idle[0].first().causes.first().map(|(_, claim)| format!(" ({claim})")).unwrap_or_default();
-            let percent = 100.0 * self.comparison.background;
+            let percent = 100.0 * bad / requests;
             review.doubts.push(format!(
                 "The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a \
                  regression. Review against a version that works."
             ));
         }
-        review.cost = Some([0, 1].map(|side| resources(self.sides[side], self.scenarios[side], idle[side].first())));
+        let whole = self.comparison.undivided().run(self.sides[0], &no_fault, 1)?;
+        review.cost =
+            Some([0, 1].map(|side| Resources::of(self.sides[side], &[idle[side].first(), whole.first()], &|_| true)));
         let gone = old.workloads.keys().filter(|name| !new.workloads.contains_key(*name));
         review.doubts.extend(
             gone.map(|name| format!("The new version has no target for {name}, so those requests were not compared.")),
@@ -214,7 +238,9 @@ impl<'a> ReviewStages<'a> {
         for name in &scope.changed {
             let is_scaled =
                 self.scenarios.iter().any(|side| side.services.get(name).is_some_and(|own| side.is_scaled(own)));
-            surges.extend(Surge::size(self.comparison.runner, self.sides[0], idle[0].first(), name, is_scaled)?);
+            let size = |base: &Candidate| Surge::size(self.comparison.runner, base, idle[0].first(), name, is_scaled);
+            let drill = no_fault.with_subject(Part::Service(name.clone()));
+            surges.extend(self.comparison.with_needed(self.sides[0], &drill, size)?);
             if idle[1].first().metric("service", name, "rate").is_none_or(|rate| rate == 0.0) {
                 review.doubts.push(format!("No request reaches {name}, so its changes were not tested."));
             }
@@ -258,11 +284,10 @@ impl<'a> ReviewStages<'a> {
     /// Runs the fault `drills` on both versions. Each difference is added to `differences` and to the review's
     /// findings.
     fn search(&mut self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
-        let seeds = |drill: &Drill| if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 };
         let changed = Scope::between(self.sides[0], self.sides[1]).changed;
         for batch in drills.chunks(BATCH) {
-            let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, seeds(drill))).collect();
-            self.sides.iter().try_for_each(|side| self.comparison.warm(side, &batch))?;
+            let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, first_seeds(drill))).collect();
+            self.comparison.warm(self.sides, &batch)?;
             for (drill, seeds) in batch {
                 let found = match self.comparison.compare(self.sides, drill, seeds)? {
                     Ok(found) => found,
@@ -340,7 +365,7 @@ impl<'a> ReviewStages<'a> {
     /// would then show the same regression.
     fn is_outage(&self, difference: &Difference) -> bool {
         let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
-        let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);
+        let requests = runs.map_or(f64::MAX, |runs| runs.traffic().0);
         difference.effect == Effect::Worse
             && matches!(difference.measure, Measure::Requests | Measure::Harm(Harm::DegradedResponses))
             && difference.size() > BROKEN * requests
@@ -417,33 +442,6 @@ impl<'a> ReviewStages<'a> {
     }
 }
 
-/// The resources that a version uses in `trial`. A CPU request counts only if the file sets a request or a limit.
-pub(super) fn resources(version: &Candidate, scenario: &Scenario, trial: &Trial) -> Resources {
-    let mut total = Resources::default();
-    let written = Item::parse(version.template.source()).unwrap_or_default();
-    for (name, service) in &scenario.services {
-        let measured = trial.metric("service", name, "replicas.mean").filter(|_| scenario.is_scaled(service));
-        let replicas = measured.unwrap_or(service.replica_count().into());
-        let pod = &service.pod;
-        total.replicas += replicas;
-        let has_request = pod.cpu_limit.is_some() || written.at(&["services", name, "pod", "cpu"]).is_some();
-        total.cores +=
-            replicas * pod.effective_cpu().filter(|_| has_request).map_or(0.0, |cores| cores.as_milli() as f64 / 1e3);
-        total.memory_bytes += replicas * pod.memory.map_or(0.0, |size| size.count() as f64);
-    }
-    let hours = trial
-        .metric("cluster", "", "node_hours")
-        .zip(trial.metric("cluster", "", "nodes"))
-        .map(|(all, nodes)| all / nodes);
-    let cost = trial
-        .metric("cluster", "", "cost")
-        .filter(|cost| *cost > 0.0)
-        .zip(hours)
-        .map(|(cost, hours)| rounded(cost / hours));
-    Resources {
-        replicas: rounded(total.replicas),
-        cores: rounded(total.cores),
-        memory_bytes: total.memory_bytes.round(),
-        dollars_per_hour: cost,
-    }
+fn first_seeds(drill: &Drill) -> u32 {
+    if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 }
 }

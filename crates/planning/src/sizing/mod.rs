@@ -46,6 +46,7 @@ pub(crate) fn size(
         point: Point::new(factor, &[]),
         cost: &|values, outcome| cost::of_pods(question, knobs, values, &outcome.trial),
         is_acceptable: &|_| true,
+        replications_max: REPLICATIONS_MAX,
     };
     let mut sizing = Sizing {
         rate: rounded(factor * rate),
@@ -78,7 +79,10 @@ pub(crate) fn size(
     if !nodes.passes(&fitted) {
         (requests, nodes.point.set, fitted) = (Vec::new(), Vec::new(), sized);
     }
+    // Further replications can have a rare failure that is due to the pods. It would be blamed on the nodes.
+    nodes.replications_max = fitted.outcome.trial.assessment.replications();
     let smallest = nodes.minimise(&fitted)?;
+    nodes.replications_max = REPLICATIONS_MAX;
     let whole = |values: &[u32], outcome: &PointOutcome| (pods.cost)(values, outcome) + (nodes.cost)(values, outcome);
     let all = Optimiser { free: (0..knobs.0.len()).collect(), point: nodes.point.clone(), cost: &whole, ..nodes };
     let (confirmed, is_confirmed) = confirm(all, smallest.values, &generous)?;

@@ -5,7 +5,11 @@
 //! allocation; Fox, Management Science 13, 1966). Finally, the search tries lowering each knob by one step, alone or
 //! while raising another.
 
-use super::size_settings::Knobs;
+use rayon::iter::{IndexedParallelIterator, IntoParallelRefIterator, ParallelIterator};
+
+use super::size_settings::{Kind, Knobs};
+use crate::capacity_loss::Loss;
+use crate::load_limit_search::LIKELY_UTILISATION;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::variant_runner::Halt;
 
@@ -19,6 +23,11 @@ const STEP_COST_MIN: f64 = 0.01;
 const STEP_DIVISOR: u32 = 25;
 /// When scoring a configuration, the margin by which its checks pass is capped at this fraction.
 const MARGIN_MAX: f64 = 0.5;
+/// A service that needs at most this many replicas by the utilisation law starts there without a test, because raising it
+/// takes few steps.
+const FEW_REPLICAS: u32 = 3;
+/// Besides the causes of a failure, this many of the busiest services are the first to be raised.
+const SUSPECTS: usize = 2;
 
 pub(super) struct Optimiser<'a> {
     pub(super) system: &'a System<'a>,
@@ -27,9 +36,11 @@ pub(super) struct Optimiser<'a> {
     pub(super) free: Vec<usize>,
     /// The load to test, and further overrides that are applied after the capacity settings.
     pub(super) point: Point,
-    pub(super) cost: &'a dyn Fn(&[u32], &PointOutcome) -> f64,
+    pub(super) cost: &'a (dyn Fn(&[u32], &PointOutcome) -> f64 + Sync),
     /// An additional condition that an outcome must meet, besides passing the checks.
-    pub(super) is_acceptable: &'a dyn Fn(&PointOutcome) -> bool,
+    pub(super) is_acceptable: &'a (dyn Fn(&PointOutcome) -> bool + Sync),
+    /// The most replications that a configuration gets.
+    pub(super) replications_max: u32,
 }
 
 /// A tested configuration: the value of each capacity setting, and the simulation's outcome.
@@ -45,7 +56,7 @@ impl Optimiser<'_> {
     }
 
     pub(super) fn decide(&self, values: Vec<u32>) -> Result<Tried, Halt> {
-        Ok(Tried { outcome: self.system.decide(&self.point(&values), REPLICATIONS_MAX)?, values })
+        Ok(Tried { outcome: self.system.decide(&self.point(&values), self.replications_max)?, values })
     }
 
     pub(super) fn passes(&self, tried: &Tried) -> bool {
@@ -60,23 +71,49 @@ impl Optimiser<'_> {
     /// configuration `generous`.
     pub(super) fn minimise(&self, generous: &Tried) -> Result<Tried, Halt> {
         let mut bounds = generous.values.clone();
-        for &index in &self.free {
-            // Bisect for this setting's lowest passing value. The checks pass at `high` and fail below `low`.
-            let mut low = self.knobs.0[index].floor;
-            let mut high = generous.values[index];
-            let mut next = low;
-            while low < high {
-                if self.passes(&self.decide(with(&generous.values, index, next))?) {
-                    high = next
-                } else {
-                    low = next + 1
-                }
-                next = low.midpoint(high);
-            }
-            bounds[index] = high;
+        let lowest = self.free.par_iter().with_max_len(1).map(|index| self.lowest(*index, generous));
+        for (index, value) in self.free.iter().zip(lowest.collect::<Result<Vec<u32>, Halt>>()?) {
+            bounds[*index] = value;
         }
         let raised = self.raise(self.decide(bounds)?, &generous.values)?;
         self.improve(if self.passes(&raised) { raised } else { generous.clone() }, &generous.values)
+    }
+
+    /// The lowest value of one setting that passes while the others are `generous`.
+    fn lowest(&self, index: usize, generous: &Tried) -> Result<u32, Halt> {
+        let knob = &self.knobs.0[index];
+        // The checks pass at `high` and fail below `low`.
+        let mut low = knob.floor;
+        let mut high = generous.values[index];
+        let trial = &generous.outcome.trial;
+        let percent = match knob.kind {
+            _ if !self.system.runner.takes_shortcuts() => None,
+            Kind::Replicas => trial.utilisation(&knob.part),
+            Kind::Nodes => trial.metric("cluster", "", "cpu.used"),
+            _ => None,
+        };
+        let likely = percent.map(|percent| (f64::from(high) * percent / LIKELY_UTILISATION).ceil() as u32);
+        // After a loss, the remaining replicas must do, which the mean utilisation does not show.
+        let is_few = |likely: &u32| {
+            *likely <= FEW_REPLICAS && knob.kind == Kind::Replicas && generous.outcome.loss == Loss::Nothing
+        };
+        if let Some(likely) = likely.filter(is_few) {
+            return Ok(likely.max(low).min(high));
+        }
+        let mut next = likely.unwrap_or(low).min(high.saturating_sub(1)).max(low);
+        // From a likely value, the steps double until they are longer than those of a bisection.
+        let mut stride = if likely.is_some() { 1 } else { u32::MAX };
+        while low < high {
+            if self.passes(&self.decide(with(&generous.values, index, next))?) {
+                high = next;
+                next = low.midpoint(high).max(high.saturating_sub(stride));
+            } else {
+                low = next + 1;
+                next = low.midpoint(high).min(next.saturating_add(stride));
+            }
+            stride = stride.saturating_mul(2);
+        }
+        Ok(high)
     }
 
     /// Raises the capacity settings step by step until the checks pass, or all have reached their overprovisioned
@@ -88,21 +125,39 @@ impl Optimiser<'_> {
             if steps.is_empty() {
                 break;
             }
-            let candidates: Vec<Vec<u32>> =
-                steps.iter().map(|(at, value)| with(&current.values, *at, *value)).collect();
-            let points: Vec<Point> =
-                [&current.values].into_iter().chain(&candidates).map(|values| self.point(values)).collect();
-            let outcomes = self.system.test_all(&points, 4 * INITIAL_REPLICATIONS)?;
-            let score = score_of(&outcomes[0]);
-            let cost = (self.cost)(&current.values, &outcomes[0]);
-            let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
-                ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(STEP_COST_MIN * cost), values)
-            });
+            let trial = &current.outcome.trial;
+            let busiest = trial.busiest();
+            let is_suspect = |(at, _): &(usize, u32)| {
+                let part = &self.knobs.0[*at].part;
+                self.system.runner.takes_shortcuts()
+                    && (trial.causes.iter().any(|(cause, _)| cause == part)
+                        || busiest.iter().take(SUSPECTS).any(|(name, _)| name == part))
+            };
+            let (suspects, others): (Vec<_>, Vec<_>) = steps.iter().copied().partition(is_suspect);
+            let best = match self.best_step(&current.values, &suspects)? {
+                None => self.best_step(&current.values, &others)?,
+                best => best,
+            };
             let all = || steps.iter().fold(current.values.clone(), |values, (at, value)| with(&values, *at, *value));
-            let best = gains.filter(|(gain, _)| *gain > 0.0).max_by(|a, b| a.0.total_cmp(&b.0));
-            current = self.decide(best.map_or_else(all, |(_, values)| values))?;
+            current = self.decide(best.unwrap_or_else(all))?;
         }
         Ok(current)
+    }
+
+    /// The `values` after the one of `steps` that improves the checks most for its cost, if any improves them.
+    fn best_step(&self, values: &[u32], steps: &[(usize, u32)]) -> Result<Option<Vec<u32>>, Halt> {
+        if steps.is_empty() {
+            return Ok(None);
+        }
+        let candidates = Vec::from_iter(steps.iter().map(|(at, value)| with(values, *at, *value)));
+        let points = [self.point(values)].into_iter().chain(candidates.iter().map(|values| self.point(values)));
+        let outcomes = self.system.test_all(&Vec::from_iter(points), 4 * INITIAL_REPLICATIONS)?;
+        let score = score_of(&outcomes[0]);
+        let cost = (self.cost)(values, &outcomes[0]);
+        let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
+            ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(STEP_COST_MIN * cost), values)
+        });
+        Ok(gains.filter(|(gain, _)| *gain > 0.0).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, values)| values))
     }
 
     fn step_up(&self, values: &[u32], index: usize, generous: &[u32]) -> Option<(usize, u32)> {

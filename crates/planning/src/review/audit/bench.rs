@@ -1,7 +1,5 @@
 //! Runs the drills of a review on one or two versions of the audited system.
 
-use std::path::Path;
-
 use language::schema::Scenario;
 use sim_core::condition::ConditionKind;
 use sim_core::harm::Harm;
@@ -12,12 +10,11 @@ use crate::load_scaling::rounded;
 use crate::review::case::Case;
 use crate::review::comparison::{Difference, DrillComparison, Runs};
 use crate::review::drill::{Drill, Kind};
-use crate::review::guess_ranges::{Guess, Range};
+use crate::review::guess_ranges::with_slower_startups;
 use crate::review::harm_metrics::Measure;
 use crate::review::results::{Effect, Resources};
 use crate::review::scope::Scope;
 use crate::review::shared_conditions::{Candidate, Conditions};
-use crate::review::stages::resources;
 use crate::variant_results::Trial;
 use crate::variant_runner::{Halt, TrialRunner};
 
@@ -25,6 +22,7 @@ use crate::variant_runner::{Halt, TrialRunner};
 const SEEDS: u32 = 3;
 /// Fewer failed or slow requests per run than this are no harm.
 const BAD_MIN: f64 = 0.25;
+const BLOCKAGES: [Harm; 2] = [Harm::BlockedDrain, Harm::BlockedRollout];
 
 /// Two versions under the same conditions. They may be the same one.
 pub(super) struct Bench<'a> {
@@ -45,9 +43,13 @@ impl<'a> Bench<'a> {
         let conditions = Conditions::new(case, versions.each_ref(), true)?;
         let [old, new] =
             versions.each_ref().map(|version| conditions.prepare(version, "the system", case.base.folder()));
-        let sides = with_slower_startups([old?, new?], case.base.folder());
-        let [old, new] = sides.each_ref().map(|side| side.loaded.as_ref().map_err(Clone::clone));
-        let comparison = DrillComparison::new(runner, case, [&old?.scenario, &new?.scenario]);
+        let sides = [old?, new?];
+        sides[1].loaded.as_ref().map_err(Clone::clone)?;
+        let old = &sides[0].loaded.as_ref().map_err(Clone::clone)?.scenario;
+        // A short guess would hide a weak point, such as a missing disruption budget.
+        let slower = with_slower_startups(&sides[0], old).zip(with_slower_startups(&sides[1], old));
+        let sides = slower.map_or(sides, <[Candidate; 2]>::from);
+        let comparison = DrillComparison::new(runner, case, sides.each_ref()).expect("both versions are valid");
         Ok(Bench { sides, comparison, has_cluster: case.base.has_cluster() })
     }
 
@@ -67,20 +69,22 @@ impl<'a> Bench<'a> {
     }
 
     fn mean(&self, outcome: &Outcome, measure: &Measure) -> f64 {
-        mean(self.comparison.values(&outcome.runs, measure))
+        mean(outcome.runs.values(measure))
     }
 
     /// The blocked operation that most runs have, if any.
     pub(super) fn blockage(&self, outcome: &Outcome) -> Option<Measure> {
-        let mut all = [Harm::BlockedDrain, Harm::BlockedRollout].map(Measure::Harm).into_iter();
+        let mut all = BLOCKAGES.map(Measure::Harm).into_iter();
         all.find(|measure| !outcome.drill.is_bad_release() && self.mean(outcome, measure) > 0.5)
     }
 
     /// Whether the drill does more harm than no fault does.
     pub(super) fn is_harmful(&self, outcome: &Outcome) -> bool {
-        let (requests, bad) = self.comparison.traffic(&outcome.runs);
+        let (requests, bad) = outcome.runs.traffic();
         let has_backlog = self.mean(outcome, &Measure::Harm(Harm::Backlog)) > 0.0;
-        bad - self.comparison.background * requests >= BAD_MIN || has_backlog || self.blockage(outcome).is_some()
+        bad - self.comparison.background.share_in(&outcome.runs) * requests >= BAD_MIN
+            || has_backlog
+            || self.blockage(outcome).is_some()
     }
 
     /// The largest fraction of a workload's requests that fail or are slow, beyond those without a fault. It is the mean
@@ -88,21 +92,21 @@ impl<'a> Bench<'a> {
     pub(super) fn worst_share(&self, outcome: &Outcome) -> f64 {
         let share = |trial: &Trial| {
             let bad = |name: &String| Some(1.0 - trial.metric("workload", name, "good_share")? / 100.0);
-            self.comparison.workloads.iter().filter_map(bad).fold(0.0, f64::max)
+            outcome.runs.workloads.iter().filter_map(bad).fold(0.0, f64::max)
         };
-        outcome.runs.mean_of_worst_variant(&share) - self.comparison.background
+        outcome.runs.mean_of_worst_variant(&share) - self.comparison.background.share_in(&outcome.runs)
     }
 
     /// The harm of an outcome, and its root cause if one is known.
     pub(super) fn exposure(&self, outcome: &Outcome, measure: &Measure) -> (Exposure, Option<String>) {
-        let (worst, at) = outcome.runs.worst(&|trial| measure.value_in(trial, &self.comparison.workloads));
+        let (worst, at) = outcome.runs.worst(&|trial| measure.value_in(trial, &outcome.runs.workloads));
         let exposure = Exposure {
             drill: outcome.drill.name().drill,
             description: outcome.drill.describe(),
             measure: measure.label(),
             is_share: measure.is_share(),
             before: rounded(self.mean(outcome, measure)),
-            requests: (*measure == Measure::Requests).then(|| self.comparison.traffic(&outcome.runs).0.round()),
+            requests: (*measure == Measure::Requests).then(|| outcome.runs.traffic().0.round()),
             scenario: self.comparison.scenario(&self.sides[0], &outcome.drill, at),
         };
         (exposure, worst.causes.first().map(|(_, claim)| claim.clone()))
@@ -119,6 +123,14 @@ impl<'a> Bench<'a> {
     pub(super) fn gain(&self, drills: &[Drill]) -> Result<Option<(Exposure, f64)>, Halt> {
         let mut gains: Vec<Difference> = Vec::new();
         for drill in drills {
+            // After a first gain, only a drill that is blocked can show a more important one.
+            if !gains.is_empty() && self.comparison.runner.takes_shortcuts() {
+                let runs = self.comparison.run(&self.sides[0], drill, SEEDS)?;
+                let is_blocked = |harm| runs.values(&Measure::Harm(harm)).iter().any(|own| *own > 0.0);
+                if !BLOCKAGES.into_iter().any(is_blocked) {
+                    continue;
+                }
+            }
             // Seeds are added only until a regression is clear, so ask whether taking the remedy away is one.
             let found = self.comparison.compare([&self.sides[1], &self.sides[0]], drill, SEEDS)?.unwrap_or_default();
             gains.extend(found.into_iter().filter(|own| own.effect == Effect::Worse));
@@ -130,27 +142,12 @@ impl<'a> Bench<'a> {
         Ok(Some((exposure, rounded(mean(best.base.iter().copied())))))
     }
 
-    pub(super) fn cost(&self) -> Result<[Resources; 2], Halt> {
+    /// The resources of both versions, each together with the `others` that they leave out.
+    pub(super) fn cost(&self, others: &Resources) -> Result<[Resources; 2], Halt> {
         let cost = |side: &Candidate| {
-            let idle = self.comparison.run(side, &Drill::of_system(Kind::NoFault), 1)?;
-            Ok(resources(side, side.scenario().expect("`new` has checked it"), idle.first()))
+            let idle = self.comparison.undivided().run(side, &Drill::of_system(Kind::NoFault), 1)?;
+            Ok(Resources::of(side, &[idle.first()], &|_| true).plus(others))
         };
         Ok([cost(&self.sides[0])?, cost(&self.sides[1])?])
     }
-}
-
-/// Moves the guessed start-up times half way to the end of their range. A short guess would hide a weak point, such as a
-/// missing disruption budget.
-fn with_slower_startups(sides: [Candidate; 2], folder: &Path) -> [Candidate; 2] {
-    let slower = || {
-        let ranges = Range::all(&sides[0], &sides[1]);
-        let range = ranges.iter().find(|own| own.guess == Guess::Startups && own.is_rising())?;
-        let scenarios = [sides[0].scenario()?, sides[1].scenario()?];
-        let side = |own: &Candidate| {
-            let varied = range.apply(0.5, (own, folder), scenarios).filter(|varied| varied.loaded.is_ok())?;
-            Some(Candidate { mistakes: own.mistakes.clone(), unused: own.unused.clone(), ..varied })
-        };
-        Some([side(&sides[0])?, side(&sides[1])?])
-    };
-    slower().unwrap_or(sides)
 }

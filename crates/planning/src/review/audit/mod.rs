@@ -5,6 +5,7 @@
 
 mod bench;
 mod live_cluster;
+mod remedies;
 mod results;
 mod versions;
 mod weaknesses;
@@ -20,17 +21,17 @@ pub use self::results::{Audit, Exposure, TestedRemedy, WeakPoint};
 pub use self::versions::Subject;
 use self::weaknesses::Weakness;
 use super::case::Case;
+use super::comparison::Background;
 use super::drill::{Drill, Kind};
 use super::harm_metrics::Measure;
-use super::results::Effect;
+use super::independent_groups::LeftOut;
+use super::results::Resources;
 use super::scenario_versions::UNREADABLE;
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Assumed, Error, Halt, Runner, TrialRunner};
 
 /// Without a fault, a workload may lose this fraction of its requests.
 const IDLE_SHARE: f64 = 0.02;
-/// A rollout or a drain may cost a workload this fraction of its requests, if no remedy is known.
-const OPERATION_SHARE: f64 = 0.01;
 
 /// The settings of an audit.
 #[derive(Debug)]
@@ -56,13 +57,20 @@ pub struct Settings {
 /// If the system is invalid, or if the store cannot be written.
 pub fn audit(subject: &Subject, settings: &Settings, runner: &Runner<'_>) -> Result<Audit, Error> {
     let runner = &TrialRunner::new(*runner);
-    let mut auditor =
-        Auditor { subject, settings, runner, background: 0.0, known: Vec::new(), audit: Audit::default() };
+    let (background, left_out, others, gaps, audit) = Default::default();
+    let mut auditor = Auditor { subject, settings, runner, background, left_out, others, gaps, audit };
     let bench = Bench::new(&auditor.case(subject, subject), runner)?;
     match runner.assuming(Assumed::Guesses, || auditor.run(bench)) {
         Err(Halt::Store(error)) => return Err(Error::Store(error)),
         Err(Halt::Stopped) => auditor.audit.stopped_early = true,
         Ok(()) => {}
+    }
+    let mut known: Vec<&String> = Vec::new();
+    for (occasion, gap) in &auditor.gaps {
+        if known.iter().all(|known| !gap.contains(*known)) {
+            known.push(gap);
+            auditor.audit.doubts.extend(occasion.iter().map(|occasion| format!("{occasion}, {gap}.")));
+        }
     }
     Ok(Audit { runs: runner.runs(), ..auditor.audit })
 }
@@ -71,15 +79,14 @@ struct Auditor<'a> {
     subject: &'a Subject,
     settings: &'a Settings,
     runner: &'a TrialRunner<'a>,
-    /// The fraction of the requests that fail or are slow without a fault.
-    background: f64,
-    /// The gaps and mistakes that have been reported.
-    known: Vec<String>,
+    background: Background,
+    /// The parts of the system that cannot affect the service under audit, and the resources that they use.
+    left_out: LeftOut,
+    others: Resources,
+    /// Each gap with the occasion that exposes it. A mistake has none, because it is a finding already.
+    gaps: Vec<(Option<String>, String)>,
     audit: Audit,
 }
-
-/// The findings of one service, and the system with their remedies if there are any.
-type Treatment = (Vec<WeakPoint>, Option<Subject>);
 
 impl<'a> Auditor<'a> {
     fn case<'b>(&'b self, base: &'b Subject, head: &'b Subject) -> Case<'b> {
@@ -94,13 +101,14 @@ impl<'a> Auditor<'a> {
             cap: *cap,
             accepted,
             is_quick: true,
+            left_out: Some(&self.left_out),
         }
     }
 
     /// Two versions under the same conditions. `None` if a remedy has made one invalid.
     fn bench(&self, base: &Subject, head: &Subject) -> Option<Bench<'a>> {
         let mut bench = Bench::new(&self.case(base, head), self.runner).ok()?;
-        bench.comparison.background = self.background;
+        bench.comparison.background = self.background.clone();
         Some(bench)
     }
 
@@ -125,9 +133,8 @@ impl<'a> Auditor<'a> {
             let point = self.unexplained(&bench, &idle, &Measure::Requests, ("system", "fails-without-fault"));
             self.audit.findings.push(point);
         }
-        let (requests, bad) = bench.comparison.traffic(&idle.runs);
-        self.background = bad / requests.max(1.0);
-        bench.comparison.background = self.background;
+        self.background = Background::of(&idle.runs);
+        bench.comparison.background = self.background.clone();
         self.audit_nodes_and_zones(&bench)?;
         let is_invented = |name: &str| {
             let mut targets = bench.scenario().workloads.values().flat_map(|own| own.targets());
@@ -147,7 +154,7 @@ impl<'a> Auditor<'a> {
                 "No request reaches {names}, so no fault was injected there. Give the calls with --assume."
             ));
         }
-        used.into_iter().try_for_each(|name| self.audit_service(name))
+        self.audit_services(&used, &bench, idle.runs.first())
     }
 
     /// Adds the mistakes in the configuration, and what could not be read.
@@ -160,7 +167,7 @@ impl<'a> Auditor<'a> {
                 let place = position.map(|own| own.to_string()).unwrap_or_default();
                 self.doubt(format!("{place} cannot be read, so it was not audited."));
             } else if !flaw.may_exist_elsewhere {
-                self.known.push(flaw.message.clone());
+                self.gaps.push((None, flaw.message.clone()));
                 let field = flaw.kind.rsplit([' ', '.']).next().unwrap_or_default();
                 self.report(&format!("{}.{field}", flaw.name), "mistake", sentence(&flaw.message), None, position);
             }
@@ -173,109 +180,6 @@ impl<'a> Auditor<'a> {
             self.doubt(format!("Production may be deployed from {file}, which gameday cannot read."));
         }
         self.audit.notes.extend(bench.sides[0].unused.iter().map(|text| format!("{text}.")));
-    }
-
-    fn audit_service(&mut self, name: &str) -> Result<(), Halt> {
-        let (mut findings, mut remedied) = self.treat(name, false)?;
-        if remedied.as_ref().map(|own| self.objection(own)).transpose()?.flatten().is_some() {
-            (findings, remedied) = self.treat(name, true)?;
-        }
-        let is_explained = findings.iter().any(|own| own.remedy.is_none());
-        self.audit.findings.extend(findings);
-        self.audit.services.push(name.to_owned());
-        let subject = remedied.as_ref().unwrap_or(self.subject);
-        let Some(bench) = self.bench(subject, subject) else { return Ok(()) };
-        let checks = [
-            (Kind::Rollout, "rollout-fails", OPERATION_SHARE),
-            (Kind::Drain, "drain-fails", OPERATION_SHARE),
-            (Kind::Zone, "zone-loss-fails", live_cluster::ZONE_SHARE),
-            (Kind::AllKilled, "no-recovery", live_cluster::ZONE_SHARE),
-        ];
-        for (kind, label, share_max) in checks {
-            // Compose recreates its containers, so there a rollout is expected to interrupt them.
-            let is_expected = kind == Kind::Rollout && !subject.side.has_cluster();
-            let Some(drill) = bench.drills(name, &[kind]).pop().filter(|_| !is_expected) else { continue };
-            let outcome = bench.run(drill)?;
-            if let Some(error) = outcome.runs.error() {
-                self.doubt(format!("The drill in which {} could not be run: {error}.", outcome.drill.describe()));
-                continue;
-            }
-            let gaps = Bench::gaps(&outcome).into_iter().filter(|(service, _)| service.as_deref() == Some(name));
-            gaps.for_each(|(_, gap)| self.gap(&format!("If {}", outcome.drill.describe()), &gap));
-            let share = bench.worst_share(&outcome);
-            let fails = share >= share_max && !is_explained;
-            if let Some(measure) = bench.blockage(&outcome).or(fails.then_some(Measure::Requests)) {
-                let point = self.unexplained(&bench, &outcome, &measure, (name, label));
-                self.audit.findings.push(point);
-            }
-        }
-        Ok(())
-    }
-
-    /// Tries the remedies on the service `name` in turn. With `reviews_each`, each must pass a review before it is kept.
-    fn treat(&self, name: &str, reviews_each: bool) -> Result<Treatment, Halt> {
-        let (mut findings, mut remedied): Treatment = (Vec::new(), None);
-        let Some(mut alone) = self.bench(self.subject, self.subject) else { return Ok((findings, remedied)) };
-        for weakness in &weaknesses::ALL {
-            let current = remedied.as_ref().unwrap_or(self.subject);
-            let service = &alone.scenario().services[name];
-            let mut harmful = Vec::new();
-            for drill in alone.drills(name, weakness.drills).into_iter().filter(|_| (weakness.is_possible)(service)) {
-                harmful.extend(Some(alone.run(drill)?).filter(|outcome| alone.is_harmful(outcome)));
-            }
-            let Some(first) = harmful.first() else { continue };
-            let drills = Vec::from_iter(harmful.iter().map(|outcome| outcome.drill.clone()));
-            let mut point = self.weak_point(name, weakness);
-            let candidate = current.remedied((name, service), weakness);
-            let bench = candidate.as_ref().and_then(|own| self.bench(current, &own.subject));
-            let Some((candidate, bench)) = candidate.zip(bench) else {
-                // One replica needs no remedy to prove that it is the cause.
-                if weakness.name == weaknesses::ALL[0].name && current.side.has_cluster() {
-                    let reason = "It is a StatefulSet or a data store, or has a volume, so a second copy needs more than a replica count.";
-                    point.no_remedy = Some(reason.to_owned());
-                    findings.push(WeakPoint { effect: Some(alone.exposure(first, &Measure::Requests).0), ..point });
-                }
-                continue;
-            };
-            let Some((exposure, after)) = bench.gain(&drills)? else { continue };
-            point.effect = Some(exposure);
-            if reviews_each && point.accepted.is_none() {
-                point.no_remedy =
-                    self.objection(&candidate.subject)?.map(|own| format!("The usual one fails a review: {own}."));
-            }
-            if point.accepted.is_none() && point.no_remedy.is_none() {
-                let versions::Remedied { subject, patch, overrides, diff } = candidate;
-                point.remedy = Some(TestedRemedy {
-                    action: weakness.action,
-                    confirm: weakness.confirm,
-                    after,
-                    cost: bench.cost()?,
-                    needs: findings.iter().filter(|own| own.remedy.is_some()).map(|own| own.id.clone()).collect(),
-                    is_patch: !patch.is_empty(),
-                    diff,
-                    patch,
-                    overrides,
-                });
-                alone = self.bench(&subject, &subject).unwrap_or(alone);
-                remedied = Some(subject);
-            }
-            findings.push(point);
-        }
-        Ok((findings, remedied))
-    }
-
-    /// The first regression that all drills of a review find in `remedied`, as a clause.
-    fn objection(&self, remedied: &Subject) -> Result<Option<String>, Halt> {
-        match self.case(self.subject, remedied).review(self.runner) {
-            Ok(review) if review.stopped_early => Err(Halt::Stopped),
-            Ok(review) => {
-                let worse = review.findings.iter().filter(|own| own.effect == Effect::Worse);
-                let worse = worse.map(|own| format!("it is worse if {}", own.description));
-                Ok(review.mistakes.iter().map(|own| own.message.clone()).chain(worse).next())
-            }
-            Err(Error::Store(error)) => Err(Halt::Store(error)),
-            Err(error) => Ok(error.to_string().lines().next().map(str::to_owned)),
-        }
     }
 
     fn point(&self, subject: &str, kind: &'static str, cause: String, position: Option<Position>) -> WeakPoint {
@@ -333,12 +237,9 @@ impl<'a> Auditor<'a> {
         self.audit.doubts.push(doubt);
     }
 
-    /// Reports a gap once, with the first `occasion` that exposes it.
+    /// Records a gap. It is reported once, with the first `occasion` that exposes it.
     fn gap(&mut self, occasion: &str, gap: &str) {
-        if self.known.iter().all(|known| !gap.contains(known)) {
-            self.known.push(gap.to_owned());
-            self.doubt(format!("{occasion}, {gap}."));
-        }
+        self.gaps.push((Some(occasion.to_owned()), gap.to_owned()));
     }
 }
 
