@@ -172,6 +172,9 @@ fn unsimulated(document: &Node, difference: &Difference<'_>) -> Option<&'static 
         && document.word("apiVersion").is_some_and(|version| RETIRED_VERSIONS.split(' ').any(|own| own == version));
     match is_default_priority {
         _ if is_retired => Some("no Kubernetes since 1.26 serves this API version"),
+        _ if difference.field() == "apiVersion" && !kind.is_empty() => {
+            Some("it is safe only if the cluster serves this version, and all fields of the object exist in it")
+        }
         true => Some("running pods keep their priority, so any new pod can preempt them on a full cluster"),
         false => {
             relevance::resizes_heap(kind, difference).then_some("the simulation does not use the size of the heap")

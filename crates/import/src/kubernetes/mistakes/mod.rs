@@ -108,6 +108,9 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
             let defects = services::defects(object, &selected, &mut pending.evidence, reading);
             pending.services.extend(defects.map(|defects| (object.name(reading), defects)));
         }
+        if object.kind() == "Ingress" && object.node.word("apiVersion") == Some("networking.k8s.io/v1") {
+            validation::ingress(object.node, &mut found);
+        }
         validation::strings(object, &mut found);
         found.0.into_iter().for_each(|(at, reason)| object.report_as_is(&at, reason, reading));
     }

@@ -1,4 +1,4 @@
-//! Checks for the common mistakes that make the API server reject a workload or a Service.
+//! Checks for the common mistakes that make the API server reject a workload, a Service or an Ingress.
 //!
 //! Source: Kubernetes 1.34, the `validation` packages of `pkg/apis/core`, `apps` and `batch`. A value that is out of
 //! range is not checked here, but by the code that reads its field.
@@ -228,6 +228,20 @@ fn resources(node: &Node, found: &mut Findings) {
     let memory = node.at("limits.memory");
     if memory.peek().and_then(quantity).is_some_and(|bytes| bytes > 0.0 && bytes < MEMORY_BYTES_MIN) {
         found.add(memory, "no container starts with less than 6Mi; a plain number is bytes, and `m` is thousandths");
+    }
+}
+
+/// Checks an Ingress of `networking.k8s.io/v1` for the fields of earlier versions.
+pub(super) fn ingress(node: &Node, found: &mut Findings) {
+    let spec = node.key("spec");
+    if !spec.key("backend").is_null() {
+        found.reject(spec.key("backend"), "this API version calls the field `defaultBackend`");
+    }
+    let paths = items(spec.key("rules")).iter().flat_map(|rule| items(rule.at("http.paths")));
+    for backend in paths.map(|path| path.key("backend")).chain([spec.key("defaultBackend")]) {
+        if !backend.key("serviceName").is_null() {
+            found.reject(backend.key("serviceName"), "this API version has `service.name` and `service.port` instead");
+        }
     }
 }
 
