@@ -49,14 +49,16 @@ pub(super) struct Reviewer<'a> {
     review: Review,
     /// The name, the description and the review of each target that has one.
     reviews: Vec<(String, String, Review)>,
-    /// The canonical paths of the files that the targets have read.
+    /// The canonical paths of the files that the targets have read while they were rendered.
     read: BTreeSet<PathBuf>,
     /// The files and folders of the targets that could not be reviewed.
     failed: Vec<PathBuf>,
+    /// The doubt about each target outside production that renders in neither version, and its files and folders.
+    broken: Vec<(String, Vec<PathBuf>)>,
     /// The name and the changes of each production target that has been reviewed.
     production: Vec<(String, String)>,
-    /// Whether Compose projects for development are left out, because the repository has a production target.
-    skips_local_compose: bool,
+    /// Whether the repository has a production target, and the user has not chosen others. Those for development then matter less.
+    has_production: bool,
 }
 
 impl<'a> Reviewer<'a> {
@@ -70,8 +72,9 @@ impl<'a> Reviewer<'a> {
             reviews: Vec::new(),
             read: BTreeSet::new(),
             failed: Vec::new(),
+            broken: Vec::new(),
             production: Vec::new(),
-            skips_local_compose: false,
+            has_production: false,
         }
     }
 
@@ -88,14 +91,13 @@ impl<'a> Reviewer<'a> {
         let paths = changed.paths();
         // A user who names or lists the targets has said which ones matter.
         let is_chosen = !self.versions.args.target.is_empty() || !self.versions.projects[0].targets.is_empty();
-        self.skips_local_compose = !is_chosen
+        self.has_production = !is_chosen
             && pairs.iter().any(|pair| pair.iter().all(|own| own.as_ref().is_some_and(Target::is_production)));
         for pair in &pairs {
             let targets = || pair.iter().flatten();
             let watched = Vec::from_iter(targets().flat_map(Target::watched));
             let is_touched = paths.iter().any(|path| watched.iter().any(|own| path.starts_with(own)))
                 || pair[0].as_ref().map(Target::fingerprint) != pair[1].as_ref().map(Target::fingerprint);
-            self.read.extend(targets().flat_map(Target::declared_in).cloned());
             if !is_touched && pairs.len() > 1 && !targets().any(Target::reads_other_files) {
                 continue;
             } else if !is_named && self.stop.load(Ordering::Relaxed) {
@@ -107,6 +109,15 @@ impl<'a> Reviewer<'a> {
                 self.failed.extend(watched);
             }
         }
+        // Such a target must not block every change that it shares with production.
+        for (doubt, watched) in &self.broken {
+            let mut own = paths.iter().filter(|path| watched.iter().any(|own| path.starts_with(own)));
+            match own.all(|path| self.read.contains(path)) {
+                true => self.review.notes.push(doubt.clone()),
+                false => self.review.add_doubt(doubt.clone()),
+            }
+        }
+        self.read.extend(pairs.iter().flatten().flatten().flat_map(Target::declared_in).cloned());
         let is_one_of_many = self.reviews.len() > 1;
         for (name, description, review) in self.reviews {
             self.review.add_target((&name, &description), review, is_one_of_many);
@@ -187,6 +198,8 @@ impl<'a> Reviewer<'a> {
             }
             (Ok(_), Err(LoadError::Rejected(reason))) => review.add_mistake(one_line(&reason)),
             (old, new) => {
+                let is_broken =
+                    [&old, &new].iter().all(|own| own.as_ref().is_err_and(|own| !matches!(own, LoadError::Empty)));
                 let (side, error) = match new {
                     Ok(_) | Err(LoadError::Empty) => (0, old.expect_err("one version has failed")),
                     Err(error) => (1, error),
@@ -195,12 +208,15 @@ impl<'a> Reviewer<'a> {
                 if is_only && side == 1 {
                     return Err(anyhow::Error::from(error).context(SIDES[side]).into());
                 }
-                review.add_doubt(format!(
-                    "{} was not reviewed {}: {}",
-                    target.name,
-                    SIDES[side],
-                    one_line(&error.to_string())
-                ));
+                let doubt =
+                    format!("{} was not reviewed {}: {}", target.name, SIDES[side], one_line(&error.to_string()));
+                let is_redeclared =
+                    pair[0].as_ref().map(Target::fingerprint) != pair[1].as_ref().map(Target::fingerprint);
+                if is_broken && !is_redeclared && self.has_production && target.is_before_production() {
+                    self.broken.push((doubt, pair.iter().flatten().flat_map(Target::watched).collect()));
+                    return Ok(false);
+                }
+                review.add_doubt(doubt);
             }
         }
         self.reviews.push((target.name.clone(), target.description.clone(), review));
@@ -230,7 +246,7 @@ impl<'a> Reviewer<'a> {
                 return Ok(None);
             } else if target.is_production() {
                 self.production.push(seen);
-            } else if self.skips_local_compose && pair.iter().flatten().all(Target::is_local_compose) {
+            } else if self.has_production && pair.iter().flatten().all(Target::is_local_compose) {
                 let name = &target.name;
                 let note = format!(
                     "{name} is taken to be for development, and was not simulated. Use --target {name} for that."

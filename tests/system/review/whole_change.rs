@@ -97,6 +97,7 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
              spec: {{rules: [{{http: {{paths: [{{path: /, pathType: Prefix{backend}}}]}}}}]}}}}\n"
         )
     };
+    let old_ingress = ingress(", backend: {serviceName: web, servicePort: 8080}");
     let gpus = |count: u32| format!("          resources: {{limits: {{nvidia.com/gpu: {count}}}}}\n");
     for (old, new, verdict) in [
         (String::new(), "          env: [{name: BANNER_TEXT, value: hello}]\n".to_owned(), "no_regression"),
@@ -122,6 +123,8 @@ fn only_settings_that_bear_on_resilience_are_inconclusive() {
         (map("pool:\\n  max: 20"), map("pool:\\n  max: 2"), "inconclusive"),
         (foreign("{resources: {storage: 1Gi}}"), foreign("{resources: {storage: 2Gi}}"), "no_regression"),
         (gpus(1), gpus(4), "inconclusive"),
+        (foreign("{}"), foreign("{}").replace("/v1", "/v2"), "inconclusive"),
+        (old_ingress.replace("/v1", "/v1beta1"), old_ingress.clone(), "regression"),
         ("      imagePullSecrets: [{name: registry}]\n".to_owned(), String::new(), "inconclusive"),
         (ingress(", backend: {service: {name: web, port: {number: 8080}}}"), ingress(""), "inconclusive"),
         (mount.to_owned() + provider, mount.to_owned(), "inconclusive"),
@@ -287,6 +290,7 @@ fn only_a_folder_of_examples_or_tests_excuses_an_unread_manifest() {
     let excused = ["ci/e2e", "docs", "tools/examples"].map(|folder| format!("{folder}/api.yaml"));
     let others = ["ci/k8s", "tools/k8s", "extras", "legacy/k8s", "contrib", "example-api", "load-test"];
     let others = others.map(|folder| format!("{folder}/api.yaml"));
+    let others = [&others[..], &["ci/composer.yaml".to_owned()]].concat();
     let files = excused.iter().chain(&others).map(String::as_str).chain(["web.yaml"]);
     let scratch = Scratch::repository(&Vec::from_iter(files.map(|file| (file, &*text))));
     excused.iter().for_each(|file| scratch.replace(file, "replicas: 3", "replicas: 1"));
@@ -317,6 +321,7 @@ fn a_job_that_fewer_nodes_can_run_gets_a_condition() {
         (&plain, &limit("amd.com/gpu: 1"), true),
         (&plain, &selected, true),
         (&tolerant, &plain, true),
+        (&tolerant, &tolerant.replace("Exists", "Exists, effect: NoExecute"), true),
         (&limit("cpu: 1"), &limit("cpu: 2"), false),
         (&selected, &plain, false),
         (&plain, &tolerant, false),
@@ -325,4 +330,39 @@ fn a_job_that_fewer_nodes_can_run_gets_a_condition() {
         assert_eq!(found["verdict"], if has_condition { "inconclusive" } else { "no_regression" }, "{new}: {found:#}");
         assert_eq!(found.to_string().contains("only if a node can still run the job"), has_condition, "{new}");
     }
+}
+
+#[test]
+fn a_staging_target_that_never_rendered_blocks_only_its_own_changes() {
+    if !crate::support::repository::has_tools() {
+        return;
+    }
+    let scratch = Scratch::repository(&[
+        ("base/web.yaml", &web(3)),
+        ("base/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("overlays/production/kustomization.yaml", "resources: [../../base]\n"),
+        ("overlays/staging/kustomization.yaml", "resources: [../../base, missing.yaml]\nnamespace: a\n"),
+    ]);
+    let review = "review --base main . --fail-on-inconclusive";
+    scratch.replace("base/web.yaml", "example/web:1", "example/web:2");
+    scratch.json(0, review);
+    scratch.replace("overlays/staging/kustomization.yaml", "namespace: a", "namespace: b");
+    assert!(scratch.json(4, review)["doubts"].to_string().contains("was not reviewed"));
+}
+
+#[test]
+fn a_changed_setting_that_the_chart_does_not_render_is_no_pass() {
+    if !crate::support::repository::has_tools() {
+        return;
+    }
+    let scratch = Scratch::repository(&[("chart/values-production.yaml", "banner: a\ndb: {replicas: 3}\n")]);
+    scratch.add_chart("chart", "1.0.0", 3);
+    scratch.commit();
+    let review = "review --base main . --fail-on-inconclusive";
+    scratch.replace("chart/values-production.yaml", "banner: a", "banner: b");
+    scratch.json(0, review);
+    scratch.replace("chart/values-production.yaml", "replicas: 3", "replicas: 1");
+    assert!(
+        scratch.json(4, review)["doubts"].to_string().contains("changes `db.replicas`, but the chart renders the same")
+    );
 }

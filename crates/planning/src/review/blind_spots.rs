@@ -80,7 +80,9 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
 /// Whether fewer nodes may be able to run a pod after `change`.
 fn needs_other_nodes(change: &Change) -> bool {
     let is_restricted = change.action != Action::Removed && PLACEMENT.iter().any(|own| change.field.contains(own));
-    let tolerates_less = change.action != Action::Added && change.field.contains(".tolerations");
+    // A toleration without a key or an effect matches all of them.
+    let narrows = [".key", ".effect"].iter().any(|ending| change.field.ends_with(ending));
+    let tolerates_less = (change.action != Action::Added || narrows) && change.field.contains(".tolerations");
     is_restricted || tolerates_less || change.needs_scarce_resources()
 }
 

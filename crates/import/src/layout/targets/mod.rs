@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 pub use self::discovery::discover;
 pub(super) use self::source::Source;
-pub use self::unread_files::is_deployment_change;
+pub use self::unread_files::{changed_setting, is_deployment_change};
 use super::paths::{Stage, real, shown, stage};
 use super::remedies::Edit;
 pub use super::remedies::{Patch, Remedied, Remedy, file_diff};
@@ -102,6 +102,12 @@ impl Target {
     /// Whether the names of the target's files say that it is production.
     pub fn is_production(&self) -> bool {
         self.stage() < Stage::Default
+    }
+
+    /// Whether its name says that this target is for staging or development.
+    #[doc(hidden)]
+    pub fn is_before_production(&self) -> bool {
+        matches!(self.stage(), Stage::Staging | Stage::Development)
     }
 
     /// Whether this target may serve real users, given `all` targets of the repository.

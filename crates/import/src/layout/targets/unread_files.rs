@@ -6,13 +6,15 @@ use crate::format::{self, CHART, Format};
 use crate::layout::file_discovery::{is_auxiliary, is_named_as_values};
 use crate::layout::paths::{Position, file_name, is_for_tests, parent, shown};
 use crate::layout::{Disk, pipelines};
+use crate::setting_names::{SETTINGS, mentions};
+use crate::yaml::{Node, Value};
 use crate::yaml_outline::outline;
 use crate::{kubernetes, yaml};
 
 /// Whether the file `name`, which differs between the two `roots`, is deployment configuration, or a script whose
 /// deployment settings differ.
 pub fn is_deployment_change(name: &Path, roots: &[PathBuf; 2], disk: &Disk) -> bool {
-    let is_relevant = |root: &&PathBuf| root.join(name).symlink_metadata().is_ok() && !is_aside(name, root);
+    let is_relevant = |root: &&PathBuf| root.join(name).symlink_metadata().is_ok() && !is_aside(name, root, disk);
     // An encrypted file, or one behind a link, is judged by its name.
     let texts = roots
         .each_ref()
@@ -24,6 +26,27 @@ pub fn is_deployment_change(name: &Path, roots: &[PathBuf; 2], disk: &Disk) -> b
     old != new || !is_reformatted && texts.iter().flatten().any(|(root, text)| is_configuration(name, root, text))
 }
 
+/// The path of a resilience setting whose value differs between the `roots`, if `name` is the Helm values of an environment.
+pub fn changed_setting(name: &Path, roots: &[PathBuf; 2], disk: &Disk) -> Option<String> {
+    // An environment can override the chart's own values, so their change may rightly have no effect.
+    if !is_named_as_values(name)
+        || roots[1].join(name).with_file_name(CHART).is_file() && file_name(name) == "values.yaml"
+    {
+        return None;
+    }
+    let [old, new] = roots.each_ref().map(|root| yaml::documents("", &disk.text(&root.join(name)).ok()?).ok()?.pop());
+    first_changed_setting(&old?, &new?, "")
+}
+
+fn first_changed_setting(old: &Node, new: &Node, path: &str) -> Option<String> {
+    let Value::Map(entries) = &new.value else {
+        let is_setting = mentions(path, SETTINGS) || mentions(path, "resources");
+        return (is_setting && yaml::write::flow(old) != yaml::write::flow(new)).then(|| path[1..].to_owned());
+    };
+    let mut kept = entries.iter().filter(|(key, _)| !old.key(key).is_null());
+    kept.find_map(|(key, inner)| first_changed_setting(old.key(key), inner, &format!("{path}.{key}")))
+}
+
 /// The Kubernetes objects in `text` without their comments and layout, if it has nothing else and is no template.
 fn objects(text: &str) -> Option<Vec<String>> {
     let all = yaml::documents("", text).ok().filter(|_| !text.contains("{{"))?;
@@ -31,16 +54,20 @@ fn objects(text: &str) -> Option<Vec<String>> {
 }
 
 /// Whether the file `name` is certainly an example, a document or for tests.
-fn is_aside(name: &Path, root: &Path) -> bool {
+fn is_aside(name: &Path, root: &Path, disk: &Disk) -> bool {
     let own = file_name(name).to_lowercase();
     let folder = root.join(parent(name));
     // The tool chart-testing reads the values in a chart's folder `ci`.
     let is_chart_test = file_name(&folder) == "ci" && folder.with_file_name(CHART).is_file();
+    let is_compose_test = own.contains("compose") && (is_for_tests(&own) || is_for_tests(file_name(&folder)));
     Position::for_folder(&folder, root).is_never_deployed
-        || is_chart_test
         || name.ancestors().skip(1).any(|folder| is_auxiliary(&root.join(folder)))
         || [".md", ".txt", ".rst", ".adoc"].iter().any(|ending| own.ends_with(ending))
-        || own.contains("compose") && (is_for_tests(&own) || is_for_tests(file_name(&folder)))
+        || (is_chart_test || is_compose_test) && !disk.text(&root.join(name)).is_ok_and(|text| has_objects(&text))
+}
+
+fn has_objects(text: &str) -> bool {
+    text.contains("apiVersion") && !outline(text).objects.is_empty()
 }
 
 fn is_configuration(name: &Path, root: &Path, text: &str) -> bool {
@@ -53,7 +80,9 @@ fn is_configuration(name: &Path, root: &Path, text: &str) -> bool {
         .any(|word| path.contains(word));
     let is_known =
         format::is_candidate(file) && !matches!(format::detect(file, text), Format::Other(_) | Format::Rules);
-    let has_objects = text.contains("apiVersion") && !outline(text).objects.is_empty();
     let is_hidden = path.starts_with('.') && !is_named_as_values(file);
-    file.is_symlink() && !file.is_dir() || is_known || has_objects || is_yaml && (is_in_chart || is_named && !is_hidden)
+    file.is_symlink() && !file.is_dir()
+        || is_known
+        || has_objects(text)
+        || is_yaml && (is_in_chart || is_named && !is_hidden)
 }
