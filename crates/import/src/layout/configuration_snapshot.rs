@@ -4,8 +4,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Component, Path, PathBuf};
+use std::sync::OnceLock;
 
 use super::paths::{file_name, join, parent, real, shown};
+use super::remedies::Objects;
 use super::{Disk, Imported, Inputs, Request, SkipKind, Unfollowed, gather, interpret};
 use crate::format::CHART;
 use crate::referenced_files::read_bounded;
@@ -29,6 +31,8 @@ pub struct Snapshot {
     pub(crate) sources: BTreeMap<String, String>,
     pub(crate) options: Options,
     pub(crate) disk: Disk,
+    /// The parsed `files`, once a remedy has needed them.
+    pub(super) objects: OnceLock<Objects>,
     root: PathBuf,
 }
 
@@ -70,7 +74,17 @@ impl Snapshot {
         let settings = settings.filter(|_| !inputs.renderings.is_empty());
         let sources = settings.chain(templates).chain(others).filter_map(read).collect();
         let root = real(&join(root, "."));
-        Ok(Snapshot { imported, files, opened, skipped, sources, options, disk: request.disk, root })
+        Ok(Snapshot {
+            imported,
+            files,
+            opened,
+            skipped,
+            sources,
+            options,
+            disk: request.disk,
+            objects: OnceLock::new(),
+            root,
+        })
     }
 
     /// The canonical paths of the files on which this version depends. A YAML file or a script that was only searched for

@@ -10,7 +10,7 @@ use super::independent_groups::LeftOut;
 use super::regression_attribution::IntermediateVersions;
 use super::renames::Rename;
 use super::results::{Mistake, Review, ReviewedChange};
-use super::scenario_versions::{Flaw, Side, UNREADABLE, Versions, new_flaws};
+use super::scenario_versions::{Flaw, LazyVersion, Side, UNREADABLE, Version, Versions, new_flaws};
 use super::shared_conditions::{Candidate, Conditions};
 use super::stages::ReviewStages;
 use super::traffic_split::Split;
@@ -23,6 +23,8 @@ use crate::variant_runner::{Assumed, Error, Halt, TrialRunner};
 pub(super) struct Case<'a> {
     pub(super) base: &'a Side,
     pub(super) head: &'a Side,
+    /// The versions of `base` and `head`.
+    pub(super) lazy_versions: [&'a LazyVersion; 2],
     pub(super) assumptions: Option<&'a Assumptions>,
     pub(super) overrides: &'a [String],
     pub(super) seed: Option<u64>,
@@ -36,6 +38,12 @@ pub(super) struct Case<'a> {
 }
 
 impl Case<'_> {
+    pub(super) fn versions(&self) -> Result<[&Version; 2], Diagnostics> {
+        let [old, new] = [(self.base, 0), (self.head, 1)]
+            .map(|(side, at)| self.lazy_versions[at].get_or_init(|| side.version()).as_ref().map_err(Clone::clone));
+        Ok([old?, new?])
+    }
+
     /// The review, still without a verdict.
     pub(super) fn review(&self, trial_runner: &TrialRunner<'_>) -> Result<Review, Error> {
         // Validate the original files first, because later errors would cite the lines of a rewritten text.

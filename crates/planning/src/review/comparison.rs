@@ -153,13 +153,14 @@ impl<'a> DrillComparison<'a> {
         sides: [&Candidate; 2],
     ) -> Option<DrillComparison<'a>> {
         let [old, new] = [sides[0].scenario()?, sides[1].scenario()?];
+        let groups = runner.takes_shortcuts().then(|| Groups::of(sides.map(Candidate::tree).each_ref()));
         Some(DrillComparison {
             runner,
             seed: case.seed.unwrap_or(old.seed),
             cap: case.cap,
             is_imported: case.base.snapshot().is_some(),
             workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
-            groups: Rc::new(Groups::of(sides.map(Candidate::tree).each_ref())),
+            groups: Rc::new(groups.unwrap_or_default()),
             background: Background::default(),
             crash_after: CRASH_AFTER,
             assumed: Assumed::Guesses,
@@ -184,8 +185,7 @@ impl<'a> DrillComparison<'a> {
 
     /// Calls `work` with as much of `version` as `drill` needs.
     pub(super) fn with_needed<T>(&self, version: &Candidate, drill: &Drill, work: impl FnOnce(&Candidate) -> T) -> T {
-        let reduced = self.runner.takes_shortcuts().then(|| version.without(&self.left_out(drill))).flatten();
-        work(reduced.as_deref().unwrap_or(version))
+        work(version.without(&self.left_out(drill)).as_deref().unwrap_or(version))
     }
 
     /// The seed with the index `number`. It is short enough to read and type.

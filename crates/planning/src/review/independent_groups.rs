@@ -16,9 +16,9 @@ const PARTS: [&str; 3] = ["services", "components", "workloads"];
 const ATTACHED: [&str; 4] = ["not_modelled", "unknowns", "steady_state", "allow"];
 /// The sections that a drill replaces or switches off.
 const REPLACED: [&str; 6] = ["faults", "actions", "releases", "pipelines", "monitoring", "calibration"];
-/// The fields with which all services share something: a quota, a control plane, the room that a DaemonSet leaves, or the
-/// rate at which pods are evicted from lost nodes.
-const SHARED: [&str; 6] = ["quotas", "control_plane", "api", "owner", "node_lifecycle", "stays_for"];
+/// The fields with which all services share something: a quota, a control plane, the room that a DaemonSet leaves, the
+/// nodes onto which a scheduler packs their pods, or the rate at which pods are evicted from lost nodes.
+const SHARED: [&str; 7] = ["quotas", "scheduler", "control_plane", "api", "owner", "node_lifecycle", "stays_for"];
 
 /// The names of the services, components and workloads that are left out of a drill.
 pub(super) type LeftOut = BTreeSet<String>;
@@ -221,6 +221,7 @@ mod tests {
             "nodes: {\"n\": (count: 1)}, // guess",
             "quotas: {\"q\": (pods: 9)},",
             "cluster: (api: ()),",
+            "cluster: (scheduler: ()),",
         ] {
             assert_eq!(left_out("", "", rest), "", "{rest}");
         }

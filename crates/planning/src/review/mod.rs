@@ -44,7 +44,7 @@ pub use self::results::{
     Review, ReviewedChange, ReviewedTarget, Verdict,
 };
 pub use self::scenario_versions::Side;
-use self::scenario_versions::{Flaw, new_flaws};
+use self::scenario_versions::{Flaw, LazyVersion, new_flaws};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Error, Runner, TrialRunner};
 
@@ -91,7 +91,9 @@ impl Proposal {
     /// The scripts, recordings and rule files that a review of this proposal reads. None of them is opened.
     pub fn data_files(&self) -> Vec<PathBuf> {
         let paths = |side: &Side| {
-            Vec::from_iter(data_changes::names(&self.case(), side).iter().map(|name| side.folder().join(name)))
+            Vec::from_iter(
+                data_changes::names(&self.case(&Default::default()), side).iter().map(|name| side.folder().join(name)),
+            )
         };
         [&self.base, &self.head].map(paths).concat()
     }
@@ -102,7 +104,7 @@ impl Proposal {
     ///
     /// If either version is invalid, or if the store cannot be written.
     pub fn review(&self, runner: &Runner<'_>) -> Result<Review, Error> {
-        let review = self.case().review(&TrialRunner::new(*runner))?;
+        let review = self.case(&Default::default()).review(&TrialRunner::new(*runner))?;
         Ok(verdict::conclude(review, &self.target, &self.accepted))
     }
 
@@ -116,7 +118,7 @@ impl Proposal {
             let reason = blind_spots::reason(&change, false, &[]);
             review.changes.push(ReviewedChange::new(change, false, reason));
         }
-        review.doubts = self.case().unfollowed_changes();
+        review.doubts = self.case(&Default::default()).unfollowed_changes();
         let [old, new] = [&self.base, &self.head].map(Side::mistakes);
         let certain = new_flaws(&new, &old).into_iter().filter(|own| !own.may_exist_elsewhere);
         let mistake = |flaw: &Flaw| Mistake::new(self.head.position(flaw), flaw.message.clone(), Vec::new());
@@ -124,11 +126,12 @@ impl Proposal {
         verdict::conclude(review, &self.target, &self.accepted)
     }
 
-    fn case(&self) -> Case<'_> {
+    fn case<'a>(&'a self, versions: &'a [LazyVersion; 2]) -> Case<'a> {
         let Proposal { base, head, assumptions, overrides, seed, cap, accepted, .. } = self;
         Case {
             base,
             head,
+            lazy_versions: versions.each_ref(),
             assumptions: assumptions.as_ref(),
             overrides,
             seed: *seed,

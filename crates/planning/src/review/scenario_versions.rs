@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use gameday_syntax::tree::Item;
 use import::changes::{Action, Change, Comparison};
@@ -27,7 +28,7 @@ pub enum Side {
 }
 
 /// A version of the system.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct Version {
     pub(super) scenario: Item,
     pub(super) mistakes: Vec<Flaw>,
@@ -35,8 +36,11 @@ pub(super) struct Version {
     pub(super) omissions: Vec<Flaw>,
 }
 
+/// The version of one [`Side`], once it has been needed. Drafting it takes as long as many drills of a large system.
+pub(super) type LazyVersion = OnceLock<Result<Version, Diagnostics>>;
+
 /// A mistake in a configuration.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct Flaw {
     /// The kind of object and the field, which identify similar mistakes regardless of object names.
     pub(super) kind: String,
@@ -192,8 +196,7 @@ enum Step {
 impl<'a> Versions<'a> {
     pub(super) fn new(case: &'a Case<'a>) -> Result<Versions<'a>, Diagnostics> {
         let Case { base: old, head: new, assumptions, .. } = *case;
-        let mut base = old.version()?;
-        let mut head = new.version()?;
+        let [mut base, mut head] = case.versions()?.map(Version::clone);
         let mut renames = renames::find(&base.scenario, &head.scenario, assumptions);
         // Apply the renames only if both versions stay valid. A name embedded in other text, such as the path in a
         // `Set` action, is not replaced.

@@ -9,7 +9,8 @@ mod object_change;
 
 pub(super) use self::edit::Edit;
 pub use self::edit::{Patch, file_diff};
-use self::object_change::{ObjectChange, Objects};
+use self::object_change::ObjectChange;
+pub(super) use self::object_change::Objects;
 use super::Snapshot;
 use super::targets::Target;
 use crate::Location;
@@ -55,12 +56,12 @@ impl Target {
     /// suit the workload.
     pub fn remedied(&self, snapshot: &Snapshot, service: &str, remedy: Remedy) -> Option<Remedied> {
         let before = Objects::of(snapshot);
-        let change = ObjectChange::of(remedy, service, snapshot, &before)?;
+        let change = ObjectChange::of(remedy, service, snapshot, before)?;
         let attempt = |edits: Vec<Edit>| {
             let mut target = self.clone();
             edits.iter().try_for_each(|edit| edit.apply_to_copy(&mut target.request.disk))?;
             target.edits.extend(edits.iter().cloned());
-            let loaded = target.load().ok().filter(|loaded| change.is_made(&before, &Objects::of(loaded)))?;
+            let loaded = target.load().ok().filter(|loaded| change.is_made(before, Objects::of(loaded)))?;
             let patch = Patch::of(edits.iter().filter(|edit| !edit.is_rendered).cloned().collect());
             let diff = if patch.is_empty() { edits[0].rendered_diff(snapshot)? } else { patch.diff(&self.root) };
             Some(Remedied { target, snapshot: loaded, patch, diff })
@@ -91,7 +92,7 @@ impl Snapshot {
     /// Where the setting that `remedy` changes is written or belongs. Without a remedy, where the workload is.
     #[doc(hidden)]
     pub fn place_of(&self, service: &str, remedy: Option<Remedy>) -> Option<Location> {
-        let change = remedy.and_then(|remedy| ObjectChange::of(remedy, service, self, &Objects::of(self)));
+        let change = remedy.and_then(|remedy| ObjectChange::of(remedy, service, self, Objects::of(self)));
         let own = || self.imported.system.workload(service)?.origins.of("").find_map(|own| own.location()).cloned();
         change.map(|change| change.location).or_else(own)
     }

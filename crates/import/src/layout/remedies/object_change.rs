@@ -19,10 +19,15 @@ const BUDGET: &str = "PodDisruptionBudget";
 type Change = (Node, Vec<(&'static str, Node)>);
 
 /// The documents of a snapshot, with the items of lists in place of the lists.
-pub(super) struct Objects(Vec<Node>);
+#[derive(Debug)]
+pub(in crate::layout) struct Objects(Vec<Node>);
 
 impl Objects {
-    pub(super) fn of(snapshot: &Snapshot) -> Objects {
+    pub(super) fn of(snapshot: &Snapshot) -> &Objects {
+        snapshot.objects.get_or_init(|| Objects::parse(snapshot))
+    }
+
+    fn parse(snapshot: &Snapshot) -> Objects {
         let parse = |file: &File| yaml::documents(&file.name, &file.text).unwrap_or_default();
         let documents = snapshot.files.iter().filter(|file| stages::is_yaml(file)).flat_map(parse);
         let items =

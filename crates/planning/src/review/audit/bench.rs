@@ -39,10 +39,9 @@ pub(super) struct Outcome {
 
 impl<'a> Bench<'a> {
     pub(super) fn new(case: &Case<'_>, runner: &'a TrialRunner<'a>) -> Result<Bench<'a>, language::text::Diagnostics> {
-        let versions = [case.base.version()?, case.head.version()?];
-        let conditions = Conditions::new(case, versions.each_ref(), true)?;
-        let [old, new] =
-            versions.each_ref().map(|version| conditions.prepare(version, "the system", case.base.folder()));
+        let versions = case.versions()?;
+        let conditions = Conditions::new(case, versions, true)?;
+        let [old, new] = versions.map(|version| conditions.prepare(version, "the system", case.base.folder()));
         let sides = [old?, new?];
         sides[1].loaded.as_ref().map_err(Clone::clone)?;
         let old = &sides[0].loaded.as_ref().map_err(Clone::clone)?.scenario;
@@ -55,6 +54,12 @@ impl<'a> Bench<'a> {
 
     pub(super) fn scenario(&self) -> &Scenario {
         self.sides[0].scenario().expect("`new` has checked it")
+    }
+
+    /// Whether the scenario has faults, actions or releases of its own.
+    pub(super) fn has_events(&self) -> bool {
+        let Scenario { faults, actions, releases, .. } = self.scenario();
+        !(faults.is_empty() && actions.is_empty() && releases.is_empty())
     }
 
     /// The drills of these `kinds` that apply to `service`.

@@ -91,10 +91,10 @@ struct Auditor<'a> {
 impl<'a> Auditor<'a> {
     fn case<'b>(&'b self, base: &'b Subject, head: &'b Subject) -> Case<'b> {
         let Settings { assumptions, overrides, seed, cap, accepted, .. } = self.settings;
-        let (base, head) = (&base.side, &head.side);
         Case {
-            base,
-            head,
+            base: &base.side,
+            head: &head.side,
+            lazy_versions: [&base.version, &head.version],
             assumptions: assumptions.as_ref(),
             overrides,
             seed: *seed,
@@ -114,9 +114,7 @@ impl<'a> Auditor<'a> {
 
     fn run(&mut self, mut bench: Bench<'_>) -> Result<(), Halt> {
         self.add_mistakes(&bench);
-        let scenario = bench.scenario();
-        let has_events = !(scenario.faults.is_empty() && scenario.actions.is_empty() && scenario.releases.is_empty());
-        if has_events && self.subject.side.snapshot().is_none() {
+        if bench.has_events() && self.subject.side.snapshot().is_none() {
             let doubt =
                 "The scenario's own faults, actions and releases were not audited. Test them with `gameday run`.";
             self.doubt(doubt.to_owned());

@@ -28,8 +28,8 @@ impl Auditor<'_> {
         let mut scopes = BTreeMap::new();
         let mut scope_of = |name: &String| {
             let drill = Drill::of_system(Kind::NoFault).with_subject(Part::Service(name.clone()));
-            let left_out =
-                Some(bench.comparison.left_out(&drill)).filter(|_| self.runner.takes_shortcuts()).unwrap_or_default();
+            // The review of a remedy also runs a scenario as it is written, and its events can concern any part.
+            let left_out = if bench.has_events() { LeftOut::new() } else { bench.comparison.left_out(&drill) };
             let scope = |left_out: &LeftOut| {
                 let left_out = bench.sides[0].without(left_out).map(|_| left_out.clone()).unwrap_or_default();
                 (Resources::of(&bench.sides[0], &[idle], &|name| left_out.contains(name)), left_out)

@@ -12,11 +12,13 @@ use language::text::{Source, key};
 
 use super::weaknesses::Weakness;
 use crate::review::Side;
+use crate::review::scenario_versions::LazyVersion;
 
 /// A system to audit.
 #[derive(Debug)]
 pub struct Subject {
     pub(super) side: Side,
+    pub(super) version: LazyVersion,
     target: Option<Target>,
 }
 
@@ -31,12 +33,12 @@ pub(super) struct Remedied {
 impl Subject {
     /// A scenario, and the folder of its data files.
     pub fn of_scenario(source: Source, folder: PathBuf) -> Subject {
-        Subject { side: Side::Scenario(source, folder), target: None }
+        Subject { side: Side::Scenario(source, folder), version: LazyVersion::new(), target: None }
     }
 
     /// A target, and what it is imported as.
     pub fn of_target(target: Target, snapshot: Snapshot) -> Subject {
-        Subject { side: Side::Configuration(Box::new(snapshot)), target: Some(target) }
+        Subject { side: Side::Configuration(Box::new(snapshot)), version: LazyVersion::new(), target: Some(target) }
     }
 
     /// Applies the remedy of `weakness` to the service `name`, if it suits it.
