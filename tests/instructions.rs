@@ -17,25 +17,32 @@ mod paths;
 
 /// For each benchmark scenario: its name, its two run durations in milliseconds, and the baseline instructions per
 /// request.
-const RECORDED: [(&str, [u64; 2], u64); 5] = [
+const RECORDED: [(&str, [u64; 2], u64); 7] = [
     ("fleet", [100, 300], 2_000),
     ("fleet-guarded", [100, 300], 3_730),
     ("fleet-apart", [100, 300], 2_490),
     ("fleet-limited", [100, 300], 2_950),
     ("worldcup98", [20_000, 60_000], 2_440),
+    ("shop", [120_000, 240_000], 25_800),
+    ("imported", [60_000, 180_000], 21_600),
 ];
 
 /// An increase of more than this percentage fails the test.
 const TOLERANCE: u64 = 3;
 
 fn world(name: &str) -> Loaded {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/worldcup98.ron");
+    let load = |file: &str| {
+        let path = format!("{}/{file}", env!("CARGO_MANIFEST_DIR"));
+        gameday_analysis::load(&path, &["sample_every=2s".to_owned()]).expect("the scenario is valid")
+    };
     match name {
         "fleet" => paths::fleet(),
         "fleet-guarded" => paths::fleet_guarded(),
         "fleet-apart" => paths::fleet_apart(),
         "fleet-limited" => paths::fleet_limited(),
-        _ => gameday_analysis::load(path, &["sample_every=2s".to_owned()]).expect("the scenario is valid"),
+        "shop" => load("scripts/benchmark/shop.ron"),
+        "imported" => load("scripts/benchmark/imported.ron"),
+        _ => load("scenarios/worldcup98.ron"),
     }
 }
 
