@@ -377,6 +377,9 @@ pub(crate) struct PlayArgs {
     /// Print the URL without opening a browser
     #[arg(long)]
     pub(crate) no_open: bool,
+    /// Simulate from the start after each action, instead of from a checkpoint
+    #[arg(long)]
+    pub(crate) no_shortcuts: bool,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
 }

@@ -41,6 +41,13 @@ const FIRST_SHIFT: u32 = 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventHandle(NonZeroU64);
 
+/// Consecutive places in the order of simultaneous events, kept for events that are scheduled later.
+#[derive(Clone, Copy, Debug)]
+pub struct Reservation {
+    first: NonZeroU64,
+    count: u32,
+}
+
 /// A fixed scheduling delay. Pushing an event to a lane schedules it that long after the current time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lane(pub(crate) SimDuration);
@@ -160,6 +167,26 @@ impl<E: Copy> Queue<E> {
             self.calendar.link(slots, index, time);
         }
         EventHandle(stamp)
+    }
+
+    pub(crate) fn reserve(&mut self, count: u32) -> Reservation {
+        let first = self.sequence;
+        self.sequence = first.checked_add(u64::from(count) << SLOT_BITS).expect("at most 2^40 events can be scheduled");
+        Reservation { first, count }
+    }
+
+    pub(crate) fn push_reserved(
+        &mut self,
+        (reservation, index): (Reservation, u32),
+        time: Time,
+        event: E,
+    ) -> EventHandle {
+        assert!(index < reservation.count, "only {} places were reserved", reservation.count);
+        let next =
+            std::mem::replace(&mut self.sequence, reservation.first.saturating_add(u64::from(index) << SLOT_BITS));
+        let handle = self.push(time, event);
+        self.sequence = next;
+        handle
     }
 
     /// Removes a pending event. Returns false if it has already run or been cancelled.

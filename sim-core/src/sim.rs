@@ -32,7 +32,7 @@
 use std::hash::{Hash, Hasher};
 
 use crate::digest::Digest;
-use crate::queue::{EventHandle, Lane, Queue};
+use crate::queue::{EventHandle, Lane, Queue, Reservation};
 use crate::time::{SimDuration, Time};
 
 /// A simulation model: its state, and the handler that applies each event to that state.
@@ -95,6 +95,22 @@ impl<W: World> Cx<'_, W> {
     pub fn at(&mut self, time: Time, event: W::Event) -> EventHandle {
         assert!(time >= self.now, "an event cannot be scheduled in the past: {time} is before {}", self.now);
         self.queue.push(time, event)
+    }
+
+    /// Reserves `count` places in the order of simultaneous events, for [`Cx::at_reserved`].
+    pub fn reserve(&mut self, count: u32) -> Reservation {
+        self.queue.reserve(count)
+    }
+
+    /// Schedules `event` like [`Cx::at`], but as if that had happened when its `place` was reserved. A place is a
+    /// reservation and an index into it. Use each at most once.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `time` is in the past, or if the index is outside the reservation.
+    pub fn at_reserved(&mut self, place: (Reservation, u32), time: Time, event: W::Event) -> EventHandle {
+        assert!(time >= self.now, "an event cannot be scheduled in the past: {time} is before {}", self.now);
+        self.queue.push_reserved(place, time, event)
     }
 
     /// Cancels a pending event, even one that is due now. Returns false if it has already run or been cancelled.
@@ -410,6 +426,20 @@ mod tests {
         sim.prime(|_, cx| _ = cx.at(at(5), Event::Note(5)));
         sim.run_until(at(5));
         assert_eq!(sim.world().0, [(3, 3), (5, 2), (5, 4), (5, 5), (5, 1)]);
+    }
+
+    #[test]
+    fn an_event_in_a_reserved_place_runs_as_if_it_had_been_scheduled_then() {
+        let mut whole = sim(&[1, 2, 3, 4].map(|id| (5, Event::Note(id))));
+        whole.run_until(at(9));
+        let mut late = sim(&[(5, Event::Note(1))]);
+        let places = late.prime(|_, cx| cx.reserve(2));
+        late.prime(|_, cx| _ = cx.at(at(5), Event::Note(4)));
+        late.run_until(at(4));
+        late.prime(|_, cx| _ = cx.at_reserved((places, 1), at(5), Event::Note(3)));
+        late.prime(|_, cx| _ = cx.at_reserved((places, 0), at(5), Event::Note(2)));
+        late.run_until(at(9));
+        assert_eq!((&late.world().0, late.digest()), (&whole.world().0, whole.digest()));
     }
 
     #[test]

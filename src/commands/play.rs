@@ -30,7 +30,7 @@ const SLICE: Duration = Duration::from_millis(100);
 
 pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut session = match Session::open(&args.file, &args.overrides.all()) {
-        Ok(session) => session,
+        Ok(session) => session.with_shortcuts(!args.no_shortcuts),
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
             return Ok(Exit::Invalid);

@@ -7,6 +7,7 @@
 //! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
 
 pub mod access_log;
+pub mod added_fault;
 pub mod alerting;
 pub mod assemble;
 pub mod counters;

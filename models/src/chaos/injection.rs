@@ -118,9 +118,25 @@ impl Chaos {
 impl World {
     /// Adds a fault or operator action.
     ///
-    /// Call this before the world starts.
+    /// It is scheduled when the world starts.
     pub fn add_fault(&mut self, fault: Fault) -> FaultId {
         self.chaos.faults.push(fault)
+    }
+
+    /// Whether the control plane watches the nodes, which it does from the start if any of them can fail.
+    #[doc(hidden)]
+    pub fn monitors_nodes(&self) -> bool {
+        self.cluster.needs_monitoring(self.chaos.targets_nodes())
+    }
+
+    /// Schedules a fault that has been added to a running world, in the order that it would have had from the start.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the fault is first due in the past.
+    #[doc(hidden)]
+    pub fn start_added_fault(&mut self, cx: &mut Cx<'_, World>, id: FaultId) {
+        self.chaos.schedule_injection(cx, id, None);
     }
 
     /// Sets the HTTP status of the errors that a fault injects into responses.
@@ -131,7 +147,7 @@ impl World {
     /// Aims a fault at the container with this name in its target pods, instead of their main container.
     ///
     /// Sidecars are affected only by [`Crash`](super::Crash), [`Slow`](super::Slow), [`CpuStress`](super::CpuStress) and
-    /// [`MemoryStress`](super::MemoryStress). Call this before the world starts.
+    /// [`MemoryStress`](super::MemoryStress). Call this before the fault is injected.
     pub fn set_target_container(&mut self, fault: FaultId, container: &str) {
         self.cluster.set_target_container(fault, container);
     }
@@ -529,6 +545,8 @@ impl Chaos {
     }
 
     pub(crate) fn start_faults(&mut self, cx: &mut Cx<'_, World>) {
+        // Every possible `FaultId` gets a place.
+        self.first_injections = Some(cx.reserve(u32::from(u16::MAX) + 1));
         for id in self.faults.ids() {
             self.schedule_injection(cx, id, None);
         }
@@ -537,8 +555,11 @@ impl Chaos {
     fn schedule_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId, last: Option<Time>) {
         let fault = &mut self.faults[id];
         if let Some(next) = fault.schedule.next(last, &mut fault.times) {
-            let decided = fault.draw_response_time();
-            cx.at(next + decided, Event::Inject(id));
+            let due = next + fault.draw_response_time();
+            match self.first_injections.filter(|_| last.is_none()) {
+                Some(reservation) => cx.at_reserved((reservation, id.0.into()), due, Event::Inject(id)),
+                None => cx.at(due, Event::Inject(id)),
+            };
         }
     }
 }

@@ -99,6 +99,7 @@ pub use reordering::Reordering;
 pub use replace_nodes::ReplaceNodes;
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Schedule, Times};
 pub use scripted_errors::{Answer, Script};
+use sim_core::queue::Reservation;
 use sim_core::sim::Cx;
 use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
 pub use slow::{Slow, SlowResponse};
@@ -466,6 +467,8 @@ pub struct Operator {
 #[derive(Clone, Default)]
 pub(crate) struct Chaos {
     faults: Table<FaultId, Fault>,
+    /// A place among simultaneous events for the first injection of each fault, even of one that is added later.
+    first_injections: Option<Reservation>,
     /// The injections that have not ended, oldest first.
     active: Vec<Injection>,
     /// The number of injections so far.

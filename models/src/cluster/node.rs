@@ -363,8 +363,12 @@ impl Cluster {
     /// Starts the node lifecycle controller if it is needed: a fault may take down a node (`any_may_fail`), or the
     /// scenario has node pools or API servers.
     pub(crate) fn start_monitoring(&self, cx: &mut Cx<'_, World>, any_may_fail: bool) {
-        if any_may_fail || !self.pools.is_empty() || self.api.is_some() {
+        if self.needs_monitoring(any_may_fail) {
             cx.after(self.settings.lifecycle.monitor_period, Event::MonitorNodes);
         }
+    }
+
+    pub(crate) fn needs_monitoring(&self, any_may_fail: bool) -> bool {
+        any_may_fail || !self.pools.is_empty() || self.api.is_some()
     }
 }

@@ -10,12 +10,11 @@ use sim_core::SimDuration;
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// Adds the faults, followed by the operator actions.
-    pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<SimDuration>]) {
-        self.locate_components(world);
+    /// Adds the faults, followed by the operator actions, from the one with the index `first`.
+    pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<SimDuration>], first: usize) {
         let changes = self.changes(distances);
         let context = BuildContext { changes, ..self.layout.chaos_context(self.inputs) };
-        for (index, (spec, title)) in self.scenario.injections().zip(&self.layout.faults).enumerate() {
+        for (index, (spec, title)) in self.scenario.injections().zip(&self.layout.faults).enumerate().skip(first) {
             // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
             let mut fault = chaos::Fault::new(title, spec.what, spec.when, &context, self.seed);
             (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
@@ -52,7 +51,7 @@ impl Assembly<'_> {
         }
     }
 
-    fn locate_components(&self, world: &mut World) {
+    pub(super) fn locate_components(&self, world: &mut World) {
         for (name, component) in &self.scenario.components {
             let timeout =
                 if let Component::Store(store) = component { Some(store.timeout) } else { component.client_timeout() };

@@ -35,13 +35,15 @@ use crate::topology::Topology;
 
 /// Builds the world that `scenario` describes; panics if it has not been [validated](language::validate).
 pub fn assemble(scenario: &Scenario, inputs: &Inputs, seed: Seed) -> World {
-    let layout = Layout::of(scenario);
-    let counts = scenario.services.values().map(|service| service.endpoints.len());
-    let first_endpoints = counts.scan(0, |next, count| Some(std::mem::replace(next, *next + count))).collect();
-    let mut world =
-        Assembly { scenario, topology: Topology::new(&layout), layout, first_endpoints, inputs, seed }.world();
+    let mut world = Assembly::new(scenario, inputs, seed).world();
     crate::monitor::instrument(&mut world, scenario, inputs);
     world
+}
+
+/// Adds the last fault or operator action of `scenario` to a `world` that was built without it.
+pub(crate) fn add_last_fault(world: &mut World, scenario: &Scenario, inputs: &Inputs, seed: Seed) {
+    let assembly = Assembly::new(scenario, inputs, seed);
+    assembly.add_faults(world, &assembly.network().distances(), assembly.layout.faults.len() - 1);
 }
 
 struct Assembly<'a> {
@@ -54,14 +56,25 @@ struct Assembly<'a> {
     seed: Seed,
 }
 
-impl Assembly<'_> {
-    fn world(&self) -> World {
-        let scenario = self.scenario;
-        let regions: Vec<(String, Region)> = scenario.regions.clone().into_iter().collect();
-        let network = match &scenario.network {
+impl<'a> Assembly<'a> {
+    fn new(scenario: &'a Scenario, inputs: &'a Inputs, seed: Seed) -> Assembly<'a> {
+        let layout = Layout::of(scenario);
+        let counts = scenario.services.values().map(|service| service.endpoints.len());
+        let first_endpoints = counts.scan(0, |next, count| Some(std::mem::replace(next, *next + count))).collect();
+        Assembly { scenario, topology: Topology::new(&layout), layout, first_endpoints, inputs, seed }
+    }
+
+    fn network(&self) -> Network {
+        let regions: Vec<(String, Region)> = self.scenario.regions.clone().into_iter().collect();
+        match &self.scenario.network {
             None if regions.is_empty() => Network::instant(),
             settings => Network::new(&settings.clone().unwrap_or_default(), &regions, &self.inputs.recordings),
-        };
+        }
+    }
+
+    fn world(&self) -> World {
+        let scenario = self.scenario;
+        let network = self.network();
         let distances = network.distances();
         let Planned { plan, entries, probes, components } = self.plan();
         let world =
@@ -84,7 +97,8 @@ impl Assembly<'_> {
             world.add_workload(self.workload(name, workload, &entries).with_limit(objective.threshold));
         }
         self.add_connections(&mut world);
-        self.add_faults(&mut world, &distances);
+        self.locate_components(&mut world);
+        self.add_faults(&mut world, &distances, 0);
         self.add_pipelines(&mut world);
         scenario.steady_state.values().for_each(|check| _ = world.add_check(self.check(check)));
         world

@@ -52,7 +52,7 @@ enum Signal {
 /// The measurements of faults, operator actions and steady-state checks in one replication.
 #[derive(Clone, Debug, Default)]
 pub struct ChaosMeter {
-    /// Whether the scenario has any faults or steady-state checks.
+    /// Whether the scenario has any faults or steady-state checks, or may be given some.
     on: bool,
     checked: bool,
     /// The latency threshold of each workload.
@@ -141,6 +141,18 @@ impl ChaosMeter {
             checks: vec![CheckRecord::default(); steady_state.len()],
             ..ChaosMeter::default()
         }
+    }
+
+    /// Measures from now on what a fault that is added during the run would need.
+    pub fn expect_faults(&mut self) {
+        self.on = true;
+    }
+
+    /// Takes over the faults of `layout`, which has all the earlier ones.
+    pub(crate) fn set_faults(&mut self, layout: &Layout<'_>) {
+        assert!(self.on, "the meter has expected faults from the start");
+        self.faults = layout.scenario.faults.len();
+        self.links = Links::new(layout);
     }
 
     /// Whether the meter needs the outcomes of requests.
@@ -242,7 +254,7 @@ impl ChaosMeter {
             Fact::Steady { check, holds } => self.steady(now, check, holds),
             Fact::Halted { check } => self.halted = Some((now, check)),
             // With steady-state checks, only they detect a fault.
-            _ if self.checked || self.faults == 0 => {}
+            _ if self.checked || !self.on => {}
             Fact::ApiRead(reading) if reading.refused > 0.0 => self.signal(now, Signal::Failure(Symptom::ApiRefusals)),
             Fact::NodeLost { node } => self.signal(now, Signal::Failure(Symptom::Unhealthy(Affected::Node(node)))),
             Fact::Led { of, leader: Some(leader) } => {

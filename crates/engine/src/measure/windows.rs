@@ -145,6 +145,10 @@ impl Windows {
         Windows { windows, by_subject, regions, start, step, active, ..Windows::default() }
     }
 
+    pub(crate) fn set_fault_count(&mut self, count: usize) {
+        self.active.resize(count, 0);
+    }
+
     /// Whether any check has a window.
     #[inline(always)]
     pub(super) fn are_wanted(&self) -> bool {

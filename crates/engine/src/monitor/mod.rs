@@ -117,6 +117,7 @@ impl Monitor {
     /// Creates the monitoring of a replication. Traces and logs that begin before `from` are not counted.
     pub fn new(layout: &Layout<'_>, watch: Watch, settings: &Monitoring, seed: Seed, from: Time) -> Monitor {
         let demand = Arc::new(demand(layout.scenario, &watch, false));
+        // `added_fault` lists the ways in which the monitor depends on the faults.
         let mut triggers = layout.scenario.injections().flat_map(|spec| [spec.when.trigger(), spec.until]).flatten();
         Monitor {
             exporters: Exporters::new(layout, settings, Arc::clone(&demand), seed),

@@ -90,6 +90,7 @@ pub struct Session {
     present: Time,
     /// Incremented whenever the displayed scenario text changes.
     revision: u64,
+    takes_shortcuts: bool,
 }
 
 impl Session {
@@ -105,7 +106,14 @@ impl Session {
         let files = loaded.inputs.files.clone();
         let shown = Replay::new(0, &loaded);
         let branches = vec![Branch::new("original scenario".to_owned(), source, loaded)];
-        Ok(Session { folder, files, branches, shown, compared: None, present: Time::ZERO, revision: 0 })
+        let present = Time::ZERO;
+        Ok(Session { folder, files, branches, shown, compared: None, present, revision: 0, takes_shortcuts: true })
+    }
+
+    /// Sets whether an action continues from a checkpoint where it can, which is the default.
+    #[must_use]
+    pub fn with_shortcuts(self, takes_shortcuts: bool) -> Session {
+        Session { takes_shortcuts, ..self }
     }
 
     /// The scenario text with which `gameday run` reproduces the displayed branch, as a single replication.
@@ -145,12 +153,12 @@ impl Session {
             Command::Act { list, name, fields } => {
                 let source = scenario_edits::act(self.branch(), list, &name, &fields, self.present)?;
                 let extends_branch = self.shown.branch > 0 && self.present >= self.branch().reached;
-                self.adopt(source, (!extends_branch).then_some(name))?;
+                self.adopt(source, (!extends_branch).then_some(name), self.takes_shortcuts)?;
             }
             Command::Rewrite { name, changes } => {
                 let source =
                     changes.iter().try_fold(self.branch().source.clone(), |source, change| change.apply(&source))?;
-                self.adopt(source, Some(name))?;
+                self.adopt(source, Some(name), false)?;
             }
         }
         self.catch_up(should_yield);
@@ -192,17 +200,22 @@ impl Session {
     }
 
     /// Switches to new scenario text. It becomes a new branch if `branch` gives a name, and otherwise replaces the
-    /// displayed one.
-    fn adopt(&mut self, source: Source, branch: Option<String>) -> Result<(), Diagnostics> {
+    /// displayed one. It `may_resume` from a checkpoint only if the text is the same but for one more entry.
+    fn adopt(&mut self, source: Source, branch: Option<String>, may_resume: bool) -> Result<(), Diagnostics> {
         let loaded = self.load(&source)?;
-        if let Some(name) = branch {
-            self.branches.push(Branch::new(name, source, loaded));
-            self.switch(self.branches.len() - 1);
+        let index = if branch.is_some() { self.branches.len() } else { self.shown.branch };
+        let resumed = may_resume.then(|| self.shown.branch_off(&self.branch().loaded.scenario, index, &loaded));
+        let replay = resumed.flatten().unwrap_or_else(|| Replay::new(index, &loaded));
+        let mut new = Branch::new(branch.unwrap_or_else(|| self.branch().name.clone()), source, loaded);
+        new.samples.extend(self.branch().samples.iter().take(replay.steps()));
+        let old = std::mem::replace(&mut self.shown, replay);
+        if index == old.branch {
+            self.branches[index] = new;
         } else {
-            self.shown = Replay::new(self.shown.branch, &loaded);
-            self.branches[self.shown.branch] = Branch::new(self.branch().name.clone(), source, loaded);
-            self.revision += 1;
+            self.branches.push(new);
+            self.compared = Some(old);
         }
+        self.revision += 1;
         Ok(())
     }
 

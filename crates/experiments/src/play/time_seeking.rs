@@ -2,11 +2,12 @@
 //! edited version of the scenario.
 //!
 //! Seeking forward simulates as `gameday run` does. Seeking back restarts from the last checkpoint before the target
-//! time. Checkpoints cannot be reused after an edit, because a world's faults are fixed when it is built.
+//! time. A branch that adds a fault or an action takes over the checkpoints before it, if the earlier events stay the same.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::run::monitor;
+use gameday_engine::added_fault::AddedFault;
 use gameday_engine::assemble::assemble;
 use gameday_engine::event_loop::{EventLoop, MonitoredSim};
 use gameday_engine::live_metrics::LiveMetrics;
@@ -51,15 +52,29 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn new(branch: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
-        let seed = Seed::new(scenario.seed).replication(0);
+        let seed = first_seed(scenario);
         let layout = Layout::of(scenario);
         // Measure with a warm-up of zero, because an interactive session shows the warm-up period too.
-        let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
+        let mut measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
+        measure.chaos.expect_faults();
         let live_metrics = LiveMetrics::new(&layout, &measure);
         let observers = (measure, monitor(&layout, inputs, seed), live_metrics);
         let mut sim = Sim::new(assemble(scenario, inputs, seed), observers);
         sim.prime(World::start);
         Replay { branch, checkpoints: vec![sim.clone()], sim }
+    }
+
+    /// Continues this replay of `old` as that of `new`, the branch `index`, from the last checkpoint that they share.
+    pub(super) fn branch_off(&self, old: &Scenario, index: usize, new: &Loaded) -> Option<Replay> {
+        let added = AddedFault::between(old, new)?;
+        let checkpoints = self.checkpoints.iter().map_while(|checkpoint| added.add_to(checkpoint, first_seed(old)));
+        let checkpoints = Vec::from_iter(checkpoints);
+        Some(Replay { branch: index, sim: checkpoints.last()?.clone(), checkpoints })
+    }
+
+    /// The number of sampling intervals that have ended.
+    pub(super) fn steps(&self) -> usize {
+        self.sim.observer().0.run.steps.len()
     }
 
     pub(super) fn now(&self) -> Time {
@@ -130,4 +145,8 @@ impl Replay {
             running: running.map(|(_, mean)| mean).sum::<f64>().round(),
         }
     }
+}
+
+fn first_seed(scenario: &Scenario) -> Seed {
+    Seed::new(scenario.seed).replication(0)
 }

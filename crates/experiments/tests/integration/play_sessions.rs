@@ -1,6 +1,6 @@
-//! Tests how interactive sessions show requests that hang.
+//! Tests how interactive sessions show requests that hang, and how they continue after an action.
 
-use gameday_experiments::play::{Command, Session};
+use gameday_experiments::play::{Command, List, Session};
 use serde_json::Value;
 
 use crate::support::incident_scenarios::path;
@@ -37,4 +37,113 @@ fn a_session_shows_no_failed_or_overdue_requests_for_a_system_that_is_slow_by_de
     let links = moment["links"].as_array().unwrap();
     assert!(links.iter().all(|link| link["failed"] == 0.0 && link["ended"].as_f64() > Some(40.0)), "{moment}");
     assert!(moment["setbacks"] == serde_json::json!([]) && moment["overdue"] == serde_json::json!([]), "{moment}");
+}
+
+fn act(fields: &str) -> Command {
+    let list = if fields.starts_with("do:") { List::Actions } else { List::Faults };
+    Command::Act { list, name: "added".to_owned(), fields: fields.to_owned() }
+}
+
+/// Takes the action at the current time, and returns whether the simulation has kept the first half of its past.
+fn resumes(session: &mut Session, fields: &str) -> bool {
+    session.apply(act(fields), &|| true).unwrap();
+    let view = session.view(&Value::Null);
+    view["replayed"].as_f64().zip(view["of"].as_f64()).is_none_or(|(replayed, of)| replayed > of / 2.0)
+}
+
+#[test]
+fn an_action_that_continues_from_a_checkpoint_shows_what_a_run_from_the_start_does() {
+    let files = ["zone", "causes", "etcd-disk", "recreate", "shared-cache", "hedged-payment", "stateful-set"];
+    for file in files.map(|name| path(&format!("{name}.ron"))).into_iter().chain(["alerts-that-sleep".to_owned()]) {
+        let open = |takes_shortcuts| Session::open(&file, &[]).unwrap().with_shortcuts(takes_shortcuts);
+        let mut sessions = [open(true), open(false)];
+        let plan = sessions[0].view(&Value::Null)["plan"].clone();
+        let name = |kind| &plan["parts"].as_array().unwrap().iter().find(|part| part["kind"] == kind).unwrap()["name"];
+        let (service, workload, end) = (name("service"), name("workload"), plan["duration"].as_f64().unwrap());
+        let target = format!("target: (service: {service}, count: 1)");
+        let workers = format!("services.{}.workers=2", service.as_str().unwrap());
+        // Whole multiples of five seconds coincide with probes and samples, and some actions with each other.
+        for (share, fields) in [
+            (0.4, format!("what: Crash, {target}")),
+            (0.4, format!("what: Errors(\"50%\"), status: 503, lasts: \"9s\", {target}")),
+            (0.6, format!("do: Load(workload: {workload}, to: \"150%\"), takes: Exponential(mean: \"2s\")")),
+            (0.5, format!("do: Set(values: [{workers:?}])")),
+            (0.7, format!("do: Scale(service: {service}, to: 4)")),
+        ] {
+            let at = (share * end / 5.0).round() * 5.0;
+            let results = sessions.each_mut().map(|session| {
+                session.apply(Command::GoTo(at), &|| false).unwrap();
+                let has_resumed = resumes(session, &fields);
+                session.apply(Command::GoTo(at + 5.0), &|| false).unwrap();
+                (has_resumed, session.view(&Value::Null), session.incidents())
+            });
+            assert_eq!([results[0].0, results[1].0], [true, false], "{file}: {fields}");
+            assert!(results[0].1 == results[1].1 && results[0].2 == results[1].2, "{file}: {fields}");
+        }
+        let [resumed, whole] = sessions.map(|mut session| {
+            session.apply(Command::GoTo(end), &|| false).unwrap();
+            (session.view(&Value::Null), session.incidents())
+        });
+        assert!(whole.0["moment"]["digest"].is_string() && resumed == whole, "{file}");
+    }
+}
+
+#[test]
+fn an_action_that_would_alter_earlier_events_starts_again() {
+    let mut session = Session::open(&path("zone.ron"), &["faults=[]".to_owned()]).unwrap();
+    for (fields, is_expected) in [
+        // Only now does the control plane have to watch the nodes.
+        ("what: LoseZone, lasts: \"9s\"", false),
+        ("what: LoseZone, lasts: \"9s\"", true),
+        ("do: Scale(service: \"web\", to: 4)", true),
+        // The fault takes the index of the action.
+        ("what: Crash", false),
+    ] {
+        session.apply(Command::GoTo(100.0), &|| false).unwrap();
+        assert_eq!(resumes(&mut session, fields), is_expected, "{fields}");
+    }
+}
+
+#[test]
+fn every_kind_of_fault_and_action_gives_the_digest_of_a_run_from_the_start() {
+    let pod = "target: (service: \"orders\", count: 1)";
+    let link = "from: (service: \"web\"), target: (service: \"orders\")";
+    let on_pod = ["DeletePods", "Pause", "Slow(3.0)", "CpuStress(\"80%\")", "DiskStress(3.0)", "LoseNodes", "Drain"];
+    let on_link = [
+        "Partition",
+        "Latency(delay: \"50ms\")",
+        "Loss(share: \"10%\")",
+        "ExpiredCertificate()",
+        "Duplication(\"9%\")",
+    ];
+    let actions = [
+        "Throttle(workload: \"customers\", to: \"9/s\")",
+        "End(\"LoseZone\")",
+        "Set(values: [\"services.orders.balancer=PowerOfChoices\"])",
+        r#"Set(values: ["workloads.customers.policies[0]=Timeout(\"40ms\")"])"#,
+    ];
+    let faults =
+        [on_pod.map(|what| format!("{what}, {pod}")).to_vec(), on_link.map(|what| format!("{what}, {link}")).to_vec()];
+    let faults = faults.concat().into_iter().map(|fault| format!("what: {fault}"));
+    let overrides =
+        ["workloads.customers.rate=10/s", "workloads.customers.policies=[Timeout(\"1s\")]"].map(String::from);
+    for fields in faults.chain(actions.map(|action| format!("do: {action}"))) {
+        let [resumed, whole] = [true, false].map(|takes_shortcuts| {
+            let mut session = Session::open(&path("zone.ron"), &overrides).unwrap().with_shortcuts(takes_shortcuts);
+            session.apply(Command::GoTo(150.0), &|| false).unwrap();
+            assert_eq!(resumes(&mut session, &fields), takes_shortcuts, "{fields}");
+            session.apply(Command::GoTo(300.0), &|| false).unwrap();
+            (session.view(&Value::Null), session.incidents())
+        });
+        assert!(whole.0["moment"]["digest"].is_string() && resumed == whole, "{fields}");
+    }
+}
+
+#[test]
+fn an_action_starts_again_if_an_operator_waits_for_an_alert_because_that_can_add_a_control_run() {
+    let waiting = r#"actions=[(do: Scale(service: "shop", to: 9), when: On(fact: Alert("ErrorRatio")))]"#;
+    let mut session =
+        Session::open("alerts-that-sleep", &[waiting, "faults=[]", "expect=[]"].map(String::from)).unwrap();
+    session.apply(Command::GoTo(400.0), &|| false).unwrap();
+    assert!(!resumes(&mut session, r#"do: Load(workload: "customers", to: "50%")"#));
 }
