@@ -12,6 +12,8 @@ mod packed;
 /// Each power-of-two range of values is divided into 2^`PRECISION` buckets.
 const PRECISION: u32 = 7;
 const BUCKETS_PER_DOUBLING: usize = 1 << PRECISION;
+/// The number of buckets that the search for a quantile skips in one step.
+const SKIPPED_BUCKETS: usize = 32;
 
 /// A histogram with logarithmically sized buckets and at most 1% relative error. It is empty by default.
 ///
@@ -185,14 +187,24 @@ impl Histogram {
     /// The values at the given ascending `ranks`, which are clamped to between 1 and the count.
     fn ranked<const N: usize>(&self, ranks: [u64; N]) -> [u64; N] {
         let mut slot = 0;
-        let mut counted = self.counts.first().copied().unwrap_or(0);
+        // The number of values in the buckets before `slot`.
+        let mut before = 0;
         ranks.map(|rank| {
-            while counted < rank.max(1) {
-                slot += 1;
+            let rank = rank.max(1);
+            // A sampling interval leaves most buckets empty, and a sum passes over several at once.
+            while let Some(block) = self.counts[slot..].first_chunk::<SKIPPED_BUCKETS>()
+                && before + block.iter().sum::<u64>() < rank
+            {
+                before += block.iter().sum::<u64>();
+                slot += SKIPPED_BUCKETS;
+            }
+            loop {
                 match self.counts.get(slot) {
-                    Some(count) => counted += count,
+                    Some(count) if before + count < rank => before += count,
+                    Some(_) => break,
                     None => return self.max,
                 }
+                slot += 1;
             }
             let (lower, upper) = bounds_of(self.first + slot);
             (lower + (upper - lower) / 2).clamp(self.min, self.max)
