@@ -1,4 +1,4 @@
-"""Sweeps, advice and searches on the engines that clusters have, all on this machine: the bytes are those of one process.
+"""Sweeps and the other commands on the engines that clusters have, all on this machine: the bytes are those of one process.
 
     python3 tests/cluster/engines.py target/release/gameday            # the tests
     python3 tests/cluster/engines.py target/release/gameday --bench    # the table of docs/performance.md
@@ -36,6 +36,13 @@ SWEEP = "sweep shop.ron --param services.shop.queue=5,50 --reps 40"
 BATCHES = "sweep shop.ron --param services.shop.queue=5,50 --reps 2100 --set duration=1s --set sample_every=1s"
 ADVICE = "advise shop.ron --runs 60 --set services.shop.replicas=2"
 SEARCH = "search shop.ron --runs 60 --expect 'ok_share > 99%'"
+SMALL = SHOP.replace("200/s", "5/s").replace("    workloads:", '    expect: [(slo: "crowd", good: "90%")],\n    workloads:')
+ANSWERS = [
+    ("tests", "test small.ron", 0),
+    ("audit", "audit small.ron", 99),
+    ("review", "review small.ron single.ron", 4),
+    ("capacity", "capacity small.ron --set duration=20s", 0),
+]
 
 
 def gameday(arguments, out):
@@ -43,8 +50,8 @@ def gameday(arguments, out):
 
 
 def task(arguments, out):
-    """What an engine starts. A search that finds something has not failed."""
-    return shlex.join(gameday(arguments, out) + ["--shard", "auto", "--threads", "1"]) + " >/dev/null || test $? = 99"
+    """What an engine starts. A command that finds something has not failed."""
+    return shlex.join(gameday(arguments, out) + ["--shard", "auto", "--threads", "1"]) + " >/dev/null || case $? in 4|99) ;; *) exit 1;; esac"
 
 
 def run(*command):
@@ -68,6 +75,8 @@ def until(condition, what):
 def scratch():
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, contextlib.chdir(folder):
         Path("shop.ron").write_text(SHOP)
+        Path("small.ron").write_text(SMALL)
+        Path("single.ron").write_text(SMALL.replace("replicas: 3", "replicas: 1"))
         yield
 
 
@@ -158,6 +167,25 @@ class Engines(unittest.TestCase):
     def assert_same(self, folder, expected):
         found = results(folder)
         self.assertEqual([name for name in found | expected if found.get(name) != expected.get(name)], [])
+
+    def assert_same_answers(self, submit):
+        """`submit` runs a command as three tasks. Each answer names its folder, so both ways use the same one."""
+        for out, arguments, code in ANSWERS:
+            with self.subTest(arguments):
+                self.assertEqual(subprocess.run(gameday(arguments, out), stdout=subprocess.DEVNULL).returncode, code)
+                expected = results(out)
+                shutil.rmtree(out)
+                submit(task(arguments, out))
+                self.assert_same(out, expected)
+
+    def test_answers_on_hyperqueue(self):
+        with hyperqueue(3) as submit:
+            self.assert_same_answers(lambda command: submit([command] * 3))
+
+    @unittest.skipUnless(os.geteuid() == 0 and all(map(shutil.which, SLURM)), "needs root and Slurm")
+    def test_answers_on_slurm(self):
+        with Slurm(3) as slurm:
+            self.assert_same_answers(lambda command: (slurm.submit(command, 3), slurm.wait()))
 
     def test_hyperqueue_with_more_tasks_than_workers(self):
         with hyperqueue(3) as submit:
