@@ -7,7 +7,7 @@ from pathlib import Path
 
 from systems import ROOT
 
-BASELINE = "eb311306"
+BASELINE = "bef69dee"
 
 
 def build(workspace: Path, program: str, *options: str) -> Path:

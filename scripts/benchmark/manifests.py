@@ -5,10 +5,10 @@ from pathlib import Path
 OBJECTS_PER_SERVICE = 5
 
 
-def service(number: int, count: int) -> str:
-    """A Deployment, Service, ConfigMap, budget and autoscaler. Each ten services form a tree of calls."""
-    name, first = f"s{number}", number - number % 10
-    children = [first + child for child in (2 * (number % 10) + 1, 2 * (number % 10) + 2) if child < 10]
+def service(number: int, count: int, group: int) -> str:
+    """A Deployment, Service, ConfigMap, budget and autoscaler. Each `group` of services forms a tree of calls."""
+    name, first = f"s{number}", number - number % group
+    children = [first + child for child in (2 * (number - first) + 1, 2 * (number - first) + 2) if child < group]
     variables = [f"{{name: S{child}_URL, value: 'http://s{child}:8080'}}" for child in children if child < count]
     variables += [f"{{name: OPTION_{index}, value: value-{index}}}" for index in range(8)]
     metadata = f"metadata: {{name: {name}, namespace: prod, labels: {{app: {name}}}}}"
@@ -57,17 +57,8 @@ spec:
 """
 
 
-def stream(path: Path, objects: int) -> Path:
+def stream(path: Path, objects: int, group: int = 10) -> Path:
     """Writes the objects as one file, as `helm template` does."""
     count = objects // OBJECTS_PER_SERVICE
-    path.write_text("".join(service(number, count) for number in range(count)))
-    return path
-
-
-def folder(path: Path, objects: int) -> Path:
-    """Writes the objects as one file for each service."""
-    count = objects // OBJECTS_PER_SERVICE
-    path.mkdir()
-    for number in range(count):
-        (path / f"s{number}.yaml").write_text(service(number, count))
+    path.write_text("".join(service(number, count, group) for number in range(count)))
     return path

@@ -6,16 +6,19 @@ import subprocess
 import tempfile
 import time
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 
 from process import Command, Usage, wait
 
 CRASH = {"list": "faults", "name": "crash", "fields": 'what: Crash, target: (service: "s0")'}
+# Plays 30 s, injects a fault, plays 30 s more, lists the incidents and rewinds.
+TOUR = ({"go_to": 0}, {"go_to": 30}, {"act": CRASH}, {"go_to": 60}, "incidents", {"go_to": 20})
 
 
-def play(binary: Path, scenario: Path) -> Usage:
-    """Plays 30 s, injects a fault, plays 30 s more, lists the incidents and rewinds."""
-    start = time.perf_counter()
+def play(binary: Path, scenario: Path | str, steps: Sequence[object] = TOUR) -> tuple[Usage, float]:
+    """Sends each step to a session. Returns the usage of the whole session, and the seconds of its last step."""
+    start = began = time.perf_counter()
     command: Command = [binary, "play", scenario, "--no-open"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         assert process.stdout
@@ -23,7 +26,8 @@ def play(binary: Path, scenario: Path) -> Usage:
         headers = {"Origin": address.rsplit("/", 2)[0]}
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         seen: object = None
-        for step in [{"go_to": 0}, {"go_to": 30}, {"act": CRASH}, {"go_to": 60}, "incidents", {"go_to": 20}]:
+        for step in steps:
+            began = time.perf_counter()
             # A long seek is answered in slices, and any further command continues it.
             while step:
                 body = json.dumps({"command": step, "seen": seen}).encode()
@@ -34,8 +38,9 @@ def play(binary: Path, scenario: Path) -> Usage:
                     raise RuntimeError(view["error"])
                 seen = view.get("stamps", seen)
                 step = {"go_to": view["of"]} if "of" in view else None
+        last = time.perf_counter() - began
         process.terminate()
-        return wait(process, start)
+        return wait(process, start), last
 
 
 def time_to_stop(command: Command, after: float) -> float | None:

@@ -7,6 +7,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 MILLION = HERE / "million-a-second.ron"
+SHOP = HERE / "shop.ron"
 
 # In each team of ten services, the ones that each member calls. A request makes ten calls.
 CALLEES = {0: [1, 2, 3], 1: [4, 5], 2: [6, 7], 3: [8, 9]}
@@ -83,6 +84,12 @@ def fleet(has_network: bool) -> str:
 def world_cup() -> str:
     text = (ROOT / "scenarios/worldcup98.ron").read_text()
     return text.replace('"data/', f'"{ROOT}/scenarios/data/').replace('sample_every: "1min"', 'sample_every: "2s"')
+
+
+def black_friday() -> str:
+    """Without its checks, whose windows lie beyond a short run."""
+    text = (ROOT / "scenarios/black-friday.ron").read_text()
+    return re.sub(r"\n    expect: \[.*?\n    \],", "", text, flags=re.DOTALL)
 
 
 def each(count: int, entry: str) -> str:

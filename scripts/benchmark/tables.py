@@ -17,6 +17,8 @@ from builds import build, build_baseline
 from process import Command, Usage, instructions, medians, run, side_by_side
 from systems import System
 
+UNHURRIED = ["--budget", "10h"]
+
 
 @dataclass(frozen=True)
 class Setup:
@@ -62,6 +64,8 @@ def request_cost(setup: Setup) -> None:
         ("Fleet", systems.fleet(has_network=False), ("100ms", "300ms")),
         ("Fleet with a network", systems.fleet(has_network=True), ("100ms", "300ms")),
         ("World Cup", systems.world_cup(), ("20s", "60s")),
+        ("The shop", systems.SHOP.read_text(), ("2min", "6min")),
+        ("Black Friday", systems.black_friday(), ("1min", "2min")),
     ]:
         new, old = (instructions_per_request(setup, one, text, durations) for one in (setup.build, setup.baseline))
         row(name, f"{new:,}", f"{old:,}", f"{new / old:.2f}")
@@ -72,12 +76,10 @@ def speed(setup: Setup) -> None:
     shop = setup.write("shop.ron", systems.readme_shop())
     million = setup.write("million.ron", systems.MILLION.read_text())
     stream = manifests.stream(setup.scratch / "objects.yaml", 5_000)
-    # eb311306 refuses a stream of this size.
-    folder = manifests.folder(setup.scratch / "objects", 5_000)
     cases: list[tuple[str, list[Command], int]] = [
         ("The README's shop", [simulate(setup.build, shop), simulate(setup.baseline, shop)], 15 * setup.rounds),
         ("A million req/s", [simulate(one, million) for one in (setup.build, setup.baseline)], setup.rounds),
-        ("Import 5,000 objects", [[setup.build, "import", stream], [setup.baseline, "import", folder]], setup.rounds),
+        ("Import 5,000 objects", [[one, "import", stream] for one in (setup.build, setup.baseline)], setup.rounds),
     ]
     for name, commands, rounds in cases:
         new, old = side_by_side(commands, rounds)
@@ -109,14 +111,55 @@ def budgets(setup: Setup) -> None:
         row(f"`{verb}`", f"{services:,}", budget, run([setup.build, verb, scenario, "--budget", budget, *check])[0])
 
 
-def review(setup: Setup) -> None:
-    header("Work", "Review", "`run worldcup98`", "Ratio")
+def answers(setup: Setup) -> None:
+    header("Work", "CPU time", "Baseline", "Times as fast", "Memory")
     old = manifests.stream(setup.scratch / "old.yaml", 30 * manifests.OBJECTS_PER_SERVICE)
     # A harmless change takes longest, because every drill is repeated with each guess varied.
-    new = setup.write("new.yaml", old.read_text().replace("{cpu: '1',", "{cpu: '2',", 1))
-    commands: list[Command] = [[setup.build, "review", old, new], [setup.build, "run", "worldcup98"]]
-    reviewed, world_cup = side_by_side(commands, setup.rounds)
-    row("One changed service among 30", reviewed, world_cup, f"{reviewed.seconds / world_cup.seconds:.1f}")
+    one = setup.write("one.yaml", old.read_text().replace("{cpu: '1',", "{cpu: '2',", 1))
+    every = setup.write("all.yaml", old.read_text().replace("{cpu: '1',", "{cpu: '2',"))
+    cases: list[tuple[str, Command]] = [
+        ("`run` of the shop, with its report", ["run", systems.SHOP]),
+        ("`capacity` of the shop", ["capacity", systems.SHOP, *UNHURRIED]),
+        ("`capacity --for 8x`", ["capacity", systems.SHOP, "--for", "8x", *UNHURRIED]),
+        ("`review`, one of 30 services changed", ["review", old, one, *UNHURRIED]),
+        ("`review`, all 30 changed", ["review", old, every, *UNHURRIED]),
+    ]
+    for name, arguments in cases:
+        new, base = side_by_side([[binary, *arguments] for binary in (setup.build, setup.baseline)], setup.rounds)
+        times = [f"{new.cpu_seconds:.3g} s", f"{base.cpu_seconds:.3g} s", f"{base.cpu_seconds / new.cpu_seconds:.1f}"]
+        row(name, *times, f"{new.megabytes:.0f} MB against {base.megabytes:.0f} MB")
+
+
+def audit(setup: Setup) -> None:
+    header("Audit of", "CPU time", "Compared with", "Ratio")
+    before = "`run worldcup98`", side_by_side([[setup.build, "run", "worldcup98"]], setup.rounds)[0]
+    for services in (30, 300):
+        objects = manifests.stream(setup.scratch / f"{services}.yaml", services * manifests.OBJECTS_PER_SERVICE, 30)
+        usage = side_by_side([[setup.build, "audit", objects, *UNHURRIED]], setup.rounds)[0]
+        ratio = usage.cpu_seconds / before[1].cpu_seconds
+        row(f"{services} services", f"{usage.cpu_seconds:.0f} s", before[0], f"{ratio:.1f}")
+        before = f"{services} services", usage
+
+
+def play(setup: Setup) -> None:
+    header("At minute 30 of `black-friday`", "Seconds", "Baseline", "Times as fast", "Memory")
+    for name, entries, fields in [
+        ("More load", "actions", 'do: Load(workload: "crowd", to: "200%")'),
+        ("A killed pod", "faults", 'what: Crash, target: (service: "shop", count: 1)'),
+        ("A lost zone", "faults", "what: LoseZone"),
+    ]:
+        steps = [{"go_to": 1_800}, {"act": {"list": entries, "name": name, "fields": fields}}]
+        (usage, new), (base, old) = (sessions.play(one, "black-friday", steps) for one in (setup.build, setup.baseline))
+        memory = f"{usage.megabytes:.0f} MB against {base.megabytes:.0f} MB"
+        row(name, f"{new:.2g}", f"{old:.2g}", f"{old / new:.1f}", memory)
+
+
+def threads(setup: Setup) -> None:
+    header("Work", "One thread", "Two threads", "Times as fast")
+    objects = manifests.stream(setup.scratch / "ten.yaml", 10 * manifests.OBJECTS_PER_SERVICE)
+    for name, verb, file in [("`audit` of ten services", "audit", objects), ("`capacity`", "capacity", systems.SHOP)]:
+        one, two = side_by_side([[setup.build, verb, file, "--threads", count] for count in "12"], setup.rounds)
+        row(name, one, two, f"{one.seconds / two.seconds:.2f}")
 
 
 def cluster_dump(setup: Setup) -> None:
@@ -201,7 +244,7 @@ def growth(setup: Setup) -> None:
     for verb, name, arguments in cases:
         row(f"`{verb}`", name, *growth_of(setup, [[setup.build, verb, *arguments(factor)] for factor in (1, 10)]))
     played = [of(System(services=100 * factor, rate=50 * factor)) for factor in (1, 10)]
-    usages = [[sessions.play(setup.build, scenario) for scenario in played] for _ in range(setup.rounds)]
+    usages = [[sessions.play(setup.build, scenario)[0] for scenario in played] for _ in range(setup.rounds)]
     row("`play`", "100 services", *ratios(*medians(usages)))
 
 
@@ -271,7 +314,10 @@ TABLES: dict[str, Callable[[Setup], None]] = {
     "feedback": feedback,
     "budgets": budgets,
     "interruption": interruption,
-    "review": review,
+    "answers": answers,
+    "audit": audit,
+    "play": play,
+    "threads": threads,
     "cluster-dump": cluster_dump,
     "scripts": scripts,
     "growth": growth,
