@@ -241,6 +241,7 @@ guides! {
     review: "review",
     targets: "targets",
     scripts: "scripts",
+    shortcuts: "shortcuts",
     stale_state: "stale-state",
     stateful_sets: "stateful-sets",
     sweeps: "sweeps",
