@@ -30,9 +30,13 @@ use sim_core::{Seed, SimDuration, Time};
 
 use crate::assessment::{self, Evidence};
 use crate::cell::Cell;
+use crate::metrics::pod_states::PodHistory;
 use crate::metrics::{self, Replication};
 use crate::record::RunRecord;
 use crate::report::{self, Report};
+
+/// A run that pauses often reports its progress at the first pause after this many events.
+const EVENTS_PER_REPORT: u64 = 50_000;
 
 /// Receives the progress of a run. Its method is called from several threads.
 pub trait Progress: Sync {
@@ -93,7 +97,9 @@ pub(crate) fn run_all(
             let advanced = |share: f64, events| progress.advanced(index, part * share, events);
             let estimate = || {
                 let setup = Setup { scenario, inputs, seed: seed.replication(index), prepare, stop };
-                setup.controlled(setup.replicate((), &advanced))
+                let end = Time::ZERO + scenario.duration;
+                let pods = (index == 0 && scenario.has_cluster()).then(PodHistory::default);
+                setup.controlled(simulate(setup, end, (setup.prior_control(), pods), (), &advanced))
             };
             let (finished, worst) = match has_idle_thread && part < 1.0 {
                 true => rayon::join(estimate, || ranges(index).at_worst()),
@@ -318,6 +324,7 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
 #[doc(hidden)]
 pub struct Finished {
     pub replication: Replication,
+    pods: Option<PodHistory>,
     is_complete: bool,
     pub(crate) overload: Option<String>,
     pub(crate) digest: u64,
@@ -337,7 +344,7 @@ struct Setup<'a> {
 
 impl Setup<'_> {
     fn replicate<O: EventLoop>(self, observer: O, advanced: &dyn Fn(f64, u64)) -> Finished {
-        simulate(self, Time::ZERO + self.scenario.duration, self.prior_control(), observer, advanced)
+        simulate(self, Time::ZERO + self.scenario.duration, (self.prior_control(), None), observer, advanced)
     }
 
     /// Runs the fault-free [control](alerting) replication in advance if an operator action waits for an alert.
@@ -365,16 +372,17 @@ impl Setup<'_> {
     fn control(self, end: Time) -> Option<Control> {
         let scenario = &alerting::undisturbed(self.scenario)?;
         let end = end.max(measured_from(scenario) + scenario.step()).min(Time::ZERO + scenario.duration);
-        let replication = simulate(Setup { scenario, ..self }, end, None, (), &|_, _| {}).replication;
+        let replication = simulate(Setup { scenario, ..self }, end, (None, None), (), &|_, _| {}).replication;
         let incidents = metrics::detect_incidents(&Layout::of(scenario), &replication).to_vec();
         Some(replication.alerts?.into_control(incidents))
     }
 }
 
+/// Simulates until `end`. With `pods`, the run pauses to sample their states, which does not change its events.
 fn simulate<O: EventLoop>(
     Setup { scenario, inputs, seed, prepare, stop }: Setup<'_>,
     end: Time,
-    control: Option<Control>,
+    (control, mut pods): (Option<Control>, Option<PodHistory>),
     observer: O,
     advanced: &dyn Fn(f64, u64),
 ) -> Finished {
@@ -389,6 +397,19 @@ fn simulate<O: EventLoop>(
     let is_warm = measured_from <= end && O::run(&mut sim, measured_from, stop, &report);
     let hours_before = sim.world().on_demand_hours(sim.now());
     let warm = is_warm.then(|| work_done(sim.world(), scenario, measured_from));
+    if let Some(pods) = pods.as_mut().filter(|_| is_warm) {
+        let interval = PodHistory::interval(&layout);
+        let mut reported = sim.events();
+        let mut time = measured_from;
+        while time <= end && O::run(&mut sim, time, stop, &report) {
+            pods.sample(&layout, sim.world(), time);
+            time = time + interval;
+            if sim.events() >= reported + EVENTS_PER_REPORT {
+                reported = sim.events();
+                report(&sim);
+            }
+        }
+    }
     let is_complete = O::run(&mut sim, end, stop, &report);
     report(&sim);
     let overload = sim.is_halted().then(|| overload(scenario, &sim));
@@ -422,7 +443,7 @@ fn simulate<O: EventLoop>(
         telemetry: telemetry.unwrap_or_default(),
         incidents: Default::default(),
     };
-    Finished { replication, is_complete, overload, digest, events, requests }
+    Finished { replication, pods, is_complete, overload, digest, events, requests }
 }
 
 /// The error message for a world that halted because it exceeded the simulator's size limit.
@@ -468,6 +489,9 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
     let layout = Layout::of(scenario);
     let digest = Digest::combine(finished.iter().map(|run| run.digest));
     let (events, requests) = finished.iter().fold((0, 0), |(e, r), run| (e + run.events, r + run.requests));
+    let pod_states = finished.first().and_then(|first| {
+        Some(first.pods.as_ref()?.table(&layout, |node| first.replication.measure.cluster.node_name(node)))
+    });
     let replications: Vec<Replication> = finished.into_iter().map(|run| run.replication).collect();
     let first = replications.first();
     let detected =
@@ -512,6 +536,7 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         troubles: incidents,
         scorecard: Vec::new(),
     };
+    results.tables.extend(pod_states);
     results.set_triggers(&attributions);
     results
 }

@@ -1,7 +1,7 @@
 //! Cluster gauges: counts of pods and nodes, and resource utilisation.
 
 use gameday_algorithms::ids::{PodId, ReplicaSetId};
-use gameday_algorithms::place::{Reachability, ZoneId};
+use gameday_algorithms::place::{Place, Reachability, ZoneId};
 use gameday_algorithms::pod::Phase;
 use gameday_algorithms::pod::container::ContainerKind;
 use gameday_algorithms::self_healing::Incident;
@@ -79,6 +79,13 @@ labelled! {
 impl World {
     /// Returns each pod's replica set, its number in that set, its zone if it has one, and its state.
     pub fn pod_states(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<ZoneId>, PodState)> {
+        self.placed_pods()
+            .map(|(replica_set, serial, place, state)| (replica_set, serial, place.map(|own| own.zone), state))
+    }
+
+    /// Returns each pod as [`World::pod_states`] does, with its node too.
+    #[doc(hidden)]
+    pub fn placed_pods(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<Place>, PodState)> {
         self.cluster.pods.iter().map(|pod| {
             let replica = pod.replica.map(|replica| &self.servers[replica]);
             let has_run = pod.ready || pod.ready_changed > pod.created || pod.containers.restarts() > 0;
@@ -92,7 +99,21 @@ impl World {
                 Some(server) if server.wait_queue.next().is_some() => PodState::Queueing,
                 _ => PodState::Ready,
             };
-            (pod.replica_set, pod.serial, replica.map(|server| server.settings.place.zone), state)
+            (pod.replica_set, pod.serial, replica.map(|server| server.settings.place), state)
+        })
+    }
+
+    /// Returns the place of each node of a pool, and its actual state: `up`, `cordoned`, `down` or `removed`.
+    #[doc(hidden)]
+    pub fn node_states(&self) -> impl Iterator<Item = (Place, &'static str)> {
+        self.cluster.nodes.iter().filter(|node| node.pool.is_some()).map(|node| {
+            let state = match node {
+                _ if node.removed => "removed",
+                _ if !node.alive => "down",
+                _ if node.cordoned => "cordoned",
+                _ => "up",
+            };
+            (node.place, state)
         })
     }
 

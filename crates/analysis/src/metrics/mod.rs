@@ -23,6 +23,7 @@ pub mod harm;
 mod health;
 pub(crate) mod incidents;
 pub mod names;
+pub(crate) mod pod_states;
 mod release;
 mod replication_spread;
 mod resource_time_series;
