@@ -9,6 +9,9 @@ use sim_core::metric;
 /// A latency is shown as "unstable", without its interval, if its margin of error exceeds this multiple of its value.
 const UNSTEADY: f64 = 3.0;
 
+/// A margin of error of at most this fraction of its value is not shown.
+const NEGLIGIBLE: f64 = 5e-6;
+
 /// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.
 const PROSE_NAMES: [(&str, &str); 14] = [
     (metric::LATENCY_MEAN, "mean latency"),
@@ -127,6 +130,10 @@ pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
 pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) -> String {
     let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return quantity(value, unit) };
     let margin = (high - value).max(value - low);
+    // A margin that the digits of the value cannot show says nothing.
+    if margin <= NEGLIGIBLE * value.abs() {
+        return quantity(value, unit);
+    }
     let (factor, shown_unit) = match unit {
         "ms" => scale(value.abs().max(margin)),
         _ => (1.0, unit_name(unit)),
@@ -177,6 +184,15 @@ fn unit_name(unit: &str) -> &str {
 /// Formats a percentage with the `%` symbol: `3.70%`.
 pub(crate) fn percent(value: f64) -> String {
     if value.is_nan() { MISSING.to_owned() } else { format!("{}%", percentage(value)) }
+}
+
+/// Formats a utilisation as a whole percentage: `40%`, `<1%`.
+pub(crate) fn utilisation(percent: f64) -> String {
+    match percent {
+        _ if percent.is_nan() => MISSING.to_owned(),
+        _ if percent > 0.0 && percent < 0.5 => "<1%".to_owned(),
+        _ => format!("{}%", grouped(percent, 0)),
+    }
 }
 
 /// The displayed name of a cause in causes.csv: "slow replica" for `slow server`.

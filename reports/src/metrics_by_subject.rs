@@ -132,13 +132,19 @@ pub(crate) fn run(results: &Results) -> Option<Row<'_>> {
     })
 }
 
+/// Whether the table of `kind` would only repeat the totals of the run, because there is one region.
+pub(crate) fn repeats_totals(results: &Results, kind: &str) -> bool {
+    kind == "region" && rows(results, kind).len() == 1
+}
+
 /// The kinds of entity whose metrics are listed as text, because they vary too much to share table columns.
 pub(crate) const FREE_FORM_KINDS: [&str; 4] = ["component", "shard", "policy", "telemetry"];
 
 /// Returns the name of each entity of `kind`, with its metrics formatted as text such as "hit ratio 82.3 ± 0.7%".
+/// Counters that stayed at zero are left out.
 pub(crate) fn describe_subjects<'a>(results: &'a Results, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
     let mut subjects: Vec<(&str, Vec<String>)> = Vec::new();
-    for metric in results.of_kind(kind) {
+    for metric in results.of_kind(kind).filter(|own| own.value != 0.0 || own.metric.unit == "%") {
         let Metric { subject, name, unit, .. } = &metric.metric;
         let unit = if unit == name { "" } else { unit };
         let text =

@@ -12,6 +12,7 @@ pub(crate) mod releases_and_dora;
 pub(crate) mod requests;
 mod root_cause;
 pub(crate) mod trigger;
+pub(crate) mod verdict;
 
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;

@@ -1,8 +1,9 @@
-//! Formats a run ([`summary`]) or a study ([`study()`]) as text for a terminal.
+//! Formats a run ([`brief()`] or [`summary`]) or a study ([`study()`]) as text for a terminal.
 //!
 //! A run summary has labelled sections: the verdict, checks, incidents, other findings, requests and latency, then
 //! tables and sparklines. In a narrow terminal, tables drop margins first, then less important columns.
 
+mod brief;
 mod chaos;
 mod checks;
 mod cluster;
@@ -14,6 +15,7 @@ mod sparklines;
 mod study;
 mod table;
 
+pub use brief::brief;
 use sim_core::results::{Results, Verdict};
 pub use study::{study, study_with_constraints};
 
@@ -28,21 +30,21 @@ const GAP: usize = 2;
 /// The maximum number of rows in a table. More would push the verdict off the screen.
 const ROWS_MAX: usize = 24;
 
-/// The summary of a run in at most `width` columns (at least 40), with ANSI colours if `color` is set.
+/// The full summary of a run in at most `width` columns (at least 40), with ANSI colours if `color` is set.
 ///
 /// The last line is `Digest  <hex>` and ends with a line break. Control characters in names are replaced by spaces.
 pub fn summary(results: &Results, width: usize, color: bool) -> String {
     let width = width.max(WIDTH_MIN);
     let pen = Pen { color };
     let mut sections = vec![overview::title(results, width, pen), overview::warning(results, width, pen)];
-    sections.push(checks::section(results, width, pen));
-    sections.extend(overview::incidents(results, width, pen));
+    sections.push(checks::section(results, ROWS_MAX, width, pen));
+    sections.extend(overview::incidents(results, usize::MAX, width, pen));
     sections.extend(overview::findings(results, width, pen));
     sections.push(scorecard::section(results, width, pen));
-    sections.push(overview::requests(results, width, pen));
-    sections.extend(
-        metrics_by_subject::kinds(results).into_iter().map(|kind| metric_tables::table(results, kind, width, pen)),
-    );
+    sections.push(overview::requests(results, true, width, pen));
+    let kinds = metrics_by_subject::kinds(results).into_iter();
+    let kinds = kinds.filter(|kind| !metrics_by_subject::repeats_totals(results, kind));
+    sections.extend(kinds.map(|kind| metric_tables::table(results, kind, width, pen)));
     sections
         .extend(metrics_by_subject::FREE_FORM_KINDS.map(|kind| metric_tables::own_metrics(results, kind, width, pen)));
     sections.push(release::section(results, width, pen));

@@ -74,7 +74,10 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     // The summary comes first, because the charts take longer than a small run. If either fails, the other is still wanted.
     let printed = console.result(&match args.format {
         Format::Json => format!("{}\n", summary::object(run)),
-        Format::Human => console.fit(|width, color| terminal::summary(&run.results, width, color)),
+        Format::Human if console.is_verbose() => {
+            console.fit(|width, color| terminal::summary(&run.results, width, color))
+        }
+        Format::Human => console.fit(|width, color| terminal::brief(&run.results, width, color)),
     });
     let written = files::write(folder, args, &finished, stop);
     let written_for_ci = ci::write(args, run);

@@ -41,10 +41,10 @@ pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     results.troubles.iter().enumerate().take(LISTED_MAX).map(describe).collect()
 }
 
-/// A sentence on the incidents that [`incidents`] leaves out, if there are any.
-pub(crate) fn omitted(results: &Results) -> Option<String> {
-    let sentence = rest(results.troubles.len(), LISTED_MAX, "incident", "detected")?;
-    let is_omitted = |harm: &&Harm| results.troubles[LISTED_MAX..].iter().any(|incident| incident.harm() == **harm);
+/// A sentence on the incidents after the first `listed`, if there are any.
+pub(crate) fn omitted(results: &Results, listed: usize) -> Option<String> {
+    let sentence = rest(results.troubles.len(), listed, "incident", "detected")?;
+    let is_omitted = |harm: &&Harm| results.troubles[listed..].iter().any(|incident| incident.harm() == **harm);
     let kinds: Vec<&Harm> = Harm::ALL.iter().filter(is_omitted).collect();
     if kinds == [&Harm::Requests] {
         return Some(sentence);
@@ -64,7 +64,7 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
             sentences.push(causes.iter().map(sentence).collect::<Vec<_>>().join(" "));
         }
     }
-    sentences.extend(omitted(results));
+    sentences.extend(omitted(results, LISTED_MAX));
     sentences
 }
 

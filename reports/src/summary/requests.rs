@@ -17,7 +17,7 @@ const UNSTABLE: f64 = 0.5;
 
 /// Summarises all requests in a sentence: "2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full),
 /// p99 212 ± 6 ms."
-pub(super) fn sentence(results: &Results) -> String {
+pub(crate) fn sentence(results: &Results) -> String {
     let time = format::duration(measured_seconds(results));
     let time = if results.replications > 1 { format!("{} replications of {time}", results.replications) } else { time };
     if total(results) == 0.0 {
@@ -68,7 +68,7 @@ fn measured_seconds(results: &Results) -> f64 {
 }
 
 /// The number of requests in all replications, excluding the warm-up.
-fn total(results: &Results) -> f64 {
+pub(crate) fn total(results: &Results) -> f64 {
     let mean = metrics_by_subject::run(results).and_then(|row| row.requests).map(|metric| metric.value);
     mean.map_or(results.requests as f64, |mean| (mean * f64::from(results.replications)).round())
 }

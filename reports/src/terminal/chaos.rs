@@ -30,13 +30,13 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
         ColumnSpec("total duration", 1, |subject| format::measured_duration(subject.metric(metric::BROKEN))),
     ];
     let mut faults = section(results, "fault", "FAULT", &faults, width, pen);
-    faults.extend(slowdowns(results).iter().flat_map(|sentence| indented(sentence, GAP, width)));
+    faults.extend(slowdowns(results).iter().flat_map(|(sentence, _)| indented(sentence, GAP, width)));
     [faults, section(results, "check", "STEADY STATE", &checks, width, pen)]
 }
 
 /// Describes the slowdown that each fault achieved: "Slow payment: mean response time of its target went from 201 ms to
-/// 220 ms (1.1x, not 20x)."
-fn slowdowns(results: &Results) -> Vec<String> {
+/// 220 ms (1.1x, not 20x)." Also returns whether it fell short of the requested one.
+pub(super) fn slowdowns(results: &Results) -> Vec<(String, bool)> {
     let metrics = &Index::new(results);
     let measured = results.of_kind("fault").filter(|found| found.metric.name == metric::SLOWDOWN);
     let describe = |name: &str| {
@@ -51,7 +51,9 @@ fn slowdowns(results: &Results) -> Vec<String> {
         let [before, during] = [metric::RESPONSE_BEFORE, metric::RESPONSE_DURING]
             .map(|name| format::measured_duration(fault.metric(name) / 1e3));
         let factor = format::trimmed(achieved, 1);
-        Some(format!("{name}: mean response time of its target went from {before} to {during} ({factor}x{shortfall})."))
+        let text =
+            format!("{name}: mean response time of its target went from {before} to {during} ({factor}x{shortfall}).");
+        Some((text, !shortfall.is_empty()))
     };
     measured.filter_map(|found| describe(&found.metric.subject)).collect()
 }

@@ -7,8 +7,9 @@ use super::{BOLD, DIM, GAP, Pen, ROWS_MAX, color_of, indented};
 use crate::check_descriptions;
 use crate::verdict::counted_conditions;
 
-/// Formats the CHECKS section, with failures first and inconclusive results next.
-pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+/// Formats the CHECKS section, with failures first and inconclusive results next. It lists at most `passed_max`
+/// of those that passed.
+pub(super) fn section(results: &Results, passed_max: usize, width: usize, pen: Pen) -> Vec<String> {
     let checks = results.checks.iter();
     let checks =
         checks.map(|check| (check.verdict, check_descriptions::describe(results, check, true), check.reason.clone()));
@@ -19,7 +20,8 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     }
     // The sort is stable, so checks with the same verdict keep the scenario's order.
     shown.order_by_key(|(verdict, ..)| (*verdict == Verdict::Pass, *verdict != Verdict::Fail));
-    let omitted = shown.split_off(shown.len().min(ROWS_MAX)).len();
+    let listed = shown.partition_point(|(verdict, ..)| *verdict != Verdict::Pass) + passed_max;
+    let omitted = shown.split_off(shown.len().min(listed).min(ROWS_MAX)).len();
     let indent = shown.iter().map(|(verdict, ..)| verdict.label().len()).max().unwrap_or(0) + 2 * GAP;
     let mut lines = vec![pen.paint(BOLD, "CHECKS")];
     for (verdict, text, reason) in &shown {

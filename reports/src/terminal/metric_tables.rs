@@ -22,7 +22,7 @@ const MAIN_ERROR: &str = "main error";
 /// the table's columns cannot show, they are listed below that row.
 pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
     let ranking = Ranking::new(results);
-    let (rows, omitted) = select(results, &ranking, kind);
+    let (rows, omitted) = select(results, &ranking, kind, ROWS_MAX);
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -51,6 +51,33 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
     lines
 }
 
+/// Renders at most `most` rows of the table of `kind`, with a line each and without margins of error.
+///
+/// If no row had errors or an incident, a long table shows those with the highest utilisation.
+pub(super) fn brief(results: &Results, kind: &str, most: usize, width: usize, pen: Pen) -> Vec<String> {
+    let ranking = Ranking::new(results);
+    let (mut rows, mut omitted) = select(results, &ranking, kind, most);
+    let is_notable = |row: &Row<'_>| row.is_failing() || ranking.role((kind, row.subject)).is_some();
+    if !omitted.is_empty() && !rows.iter().any(is_notable) {
+        let load = |row: &Row<'_>| row.loads.iter().flatten().map(|own| own.value).fold(0.0, f64::max);
+        rows.append(&mut omitted);
+        ranking.sort(&mut rows, |row| ((kind, row.subject), load(row)));
+        omitted = rows.split_off(most);
+    }
+    let name_max = width - VALUES_MIN;
+    let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut columns = columns(&rows, false, 2);
+    columns.retain(|column| !["p95", "p99.9"].contains(&column.heading()));
+    let heading = match omitted.len() {
+        0 => kind.to_uppercase(),
+        more => format!("{} ({} of {})", kind.to_uppercase(), rows.len(), rows.len() + more),
+    };
+    let Some(table) = Table::fit_names(&heading, &names, name_max, [columns], width) else { return Vec::new() };
+    let line = |(at, row)| if is_notable(row) { pen.paint(RED, &table.row(at)) } else { table.row(at) };
+    [pen.paint(BOLD, &table.head())].into_iter().chain(rows.iter().enumerate().map(line)).collect()
+}
+
 /// Truncates a row's name to `name_max` columns and appends its root cause label, if any, aiming to fit both into
 /// `width`.
 fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: usize) -> String {
@@ -60,11 +87,11 @@ fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: us
 
 /// Splits the table's rows into those to show, in order, and those that are omitted and only counted.
 ///
-/// Rows that belong to no incident are ranked by error rate. If there are too many rows, those without errors are left
+/// Rows that belong to no incident are ranked by error rate. If there are more than `most`, those without errors are left
 /// out. If all are healthy, the busiest are kept.
-fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
+fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str, most: usize) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
     let mut rows = metrics_by_subject::rows(results, kind);
-    let is_long = rows.len() > ROWS_MAX;
+    let is_long = rows.len() > most;
     // Both sorts are stable, so equal rows keep the scenario's order.
     if is_long {
         ranking.sort(&mut rows, |row| ((kind, row.subject), row.requests.map_or(0.0, |metric| metric.value)));
@@ -73,7 +100,7 @@ fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<R
     ranking.sort(&mut rows, |row| ((kind, row.subject), errors(row)));
     let notable = rows.iter().filter(|row| row.is_failing() || ranking.role((kind, row.subject)).is_some()).count();
     let shown = if is_long && notable > 0 { notable } else { rows.len() };
-    let omitted = rows.split_off(shown.min(ROWS_MAX));
+    let omitted = rows.split_off(shown.min(most));
     (rows, omitted)
 }
 
@@ -105,7 +132,7 @@ fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
         columns.push(column(PERCENTILES[at].1, importance, &|row| metric(row.percentiles[at])));
     }
     for (at, importance) in [5, 3].into_iter().take(loads).enumerate() {
-        columns.push(column(LOADS[at].1, importance, &|row| metric(row.loads[at])));
+        columns.push(column(LOADS[at].1, importance, &|row| Some(format::utilisation(row.loads[at]?.value))));
     }
     columns.push(column(MAIN_ERROR, 4, &|row| row.failed.first().map(error)).left_aligned());
     columns.retain(Column::has_values);

@@ -1,12 +1,10 @@
 //! The first sections of a run summary: the verdict, incidents, other findings, requests and latency.
 
-use sim_core::condition::{Condition, ConditionKind, has_criteria};
-use sim_core::results::{Results, Verdict};
+use sim_core::results::Results;
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
 use crate::summary::incident::{self, Incident};
 use crate::summary::{self, cluster, data_anomalies, monitoring, releases_and_dora, requests};
-use crate::verdict::{counted_conditions, label};
 use crate::{check_descriptions, format};
 
 /// The column at which the text beside a section heading starts.
@@ -14,18 +12,8 @@ const INDENT: usize = 10;
 
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let (verdict, mut text) = (summary::colour(results), verdict_text(results));
-    if summary::is_incomplete(results) {
-        text = match verdict {
-            Verdict::Fail => format!("{text}; {}", summary::INCOMPLETE),
-            _ => "INCOMPLETE (the run was stopped early)".to_owned(),
-        };
-    }
-    for doubt in
-        check_descriptions::miss_count(results).into_iter().chain(summary::unreliable(results).map(str::to_owned))
-    {
-        text = format!("{text}; {doubt}");
-    }
+    let verdict = summary::colour(results);
+    let text = summary::verdict::text(results);
     let title = format!("{}: {text}", cut(&results.scenario, width - 1));
     let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
     let settings = format!(
@@ -40,47 +28,6 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     wrapped(&title, width).iter().map(|line| paint(line)).chain(wrapped(&settings, width)).collect()
 }
 
-/// The verdict in words: "FAILED (1 of 3 checks)", or "FAILED (unrecovered incident)" if only a condition failed.
-///
-/// Unless the run failed, the text also names any incidents, data loss or backlog, so that a pass cannot hide them.
-fn verdict_text(results: &Results) -> String {
-    let verdict = results.verdict();
-    let conditions = counted_conditions(results);
-    let problems = summary::problems(results);
-    let problems = format::list(&problems, problems.len());
-    let with = if problems.is_empty() { String::new() } else { format!(", with {problems}") };
-    let deciding = conditions.iter().find(|condition| condition.verdict == verdict);
-    let because = match (results.checked(verdict), deciding) {
-        (0, Some(_)) if verdict == Verdict::Pass => "steady state".to_owned(),
-        (0, Some(condition)) if is_in_title(results, condition) => check_descriptions::totals(results),
-        (0, Some(condition)) => label(condition).to_owned(),
-        (count, _) => format!("{count} of {} checks", results.checks.len()),
-    };
-    if verdict == Verdict::Fail {
-        format!("FAILED ({because})")
-    } else if verdict == Verdict::Pass {
-        format!("PASSED ({because}){with}")
-    } else if has_criteria(&results.checks, &conditions) {
-        format!("INCONCLUSIVE ({because}){with}")
-    } else if !problems.is_empty() {
-        format!("DEGRADED ({problems}; no checks)")
-    } else {
-        let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
-        let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", format::percent(rate)));
-        // Mention slow requests in the verdict, because they may not appear as an incident. Incident detection ignores
-        // slowness that lasts the whole run, since it may be intended.
-        let slow = requests::slow(results)
-            .map(|share| format!("{} slower than {}; ", format::percent(share), format::duration(results.limit_s)));
-        format!("NO INCIDENTS ({errors}{}no checks)", slow.unwrap_or_default())
-    }
-}
-
-/// Whether [`title`] appends `condition` to the verdict, after the totals of the checks.
-fn is_in_title(results: &Results, condition: &Condition) -> bool {
-    let is_missed = condition.kind == ConditionKind::NoEffect && check_descriptions::miss_count(results).is_some();
-    !results.checks.is_empty() && (is_missed || condition.kind == ConditionKind::Calibration)
-}
-
 /// Formats the warnings about faults that matched no target, behaviour that is not simulated, and guessed input values.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let warnings = check_descriptions::misses(results)
@@ -90,8 +37,8 @@ pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
-/// Formats a section for each of the worst incidents, followed by a count of the remaining incidents.
-pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<String>> {
+/// Formats a section for each of the `most` worst incidents, followed by a count of the remaining incidents.
+pub(super) fn incidents(results: &Results, most: usize, width: usize, pen: Pen) -> Vec<Vec<String>> {
     let section = |Incident { period, impact, context, causes, alerts }| {
         let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
         let indent = facts.iter().map(|(label, _)| display_width(label)).max().unwrap_or(0) + 2 * GAP;
@@ -101,8 +48,10 @@ pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<St
         }
         lines
     };
-    let omitted = incident::omitted(results).map(|text| wrapped(&text, width));
-    incident::incidents(results).into_iter().map(section).chain(omitted).collect()
+    let mut sections = Vec::from_iter(incident::incidents(results).into_iter().take(most).map(section));
+    let omitted = incident::omitted(results, sections.len());
+    sections.last_mut().into_iter().zip(omitted).for_each(|(last, text)| last.extend(wrapped(&text, width)));
+    sections
 }
 
 /// The findings about data, releases, the cluster and monitoring. A section without findings is empty.
@@ -125,8 +74,8 @@ pub(super) fn findings(results: &Results, width: usize, pen: Pen) -> [Vec<String
     })
 }
 
-/// The request totals with their errors and causes, and the latency percentiles.
-pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String> {
+/// The request totals with their errors and causes, and with `has_latency` the latency percentiles.
+pub(super) fn requests(results: &Results, has_latency: bool, width: usize, pen: Pen) -> Vec<String> {
     let mut lines = pen.labelled((BOLD, "REQUESTS"), &requests::totals(results), INDENT, width);
     let details = [
         requests::errors(results).map(|errors| format!("errors: {errors}")),
@@ -135,7 +84,7 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
         summary::first_causes(results),
     ];
     lines.extend(details.iter().flatten().flat_map(|detail| indented(detail, INDENT, width)));
-    if let Some(latency) = requests::latency(results) {
+    if let Some(latency) = requests::latency(results).filter(|_| has_latency) {
         lines.extend(pen.labelled((BOLD, "LATENCY"), &latency, INDENT, width));
     }
     let range = |(metric, low, high): (&str, f64, f64)| {
@@ -148,40 +97,4 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
         lines.extend(pen.labelled((BOLD, "RANGE"), &format!("across the unknowns{seeds}: {ranges}"), INDENT, width));
     }
     lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::run_fixtures;
-
-    fn text(results: &Results) -> String {
-        verdict_text(results)
-    }
-
-    #[test]
-    fn the_worst_check_decides_the_verdict() {
-        let mut results = run_fixtures::checked();
-        assert_eq!(text(&results), "FAILED (1 of 4 checks)");
-        results.checks.remove(1);
-        assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
-        results.checks.remove(1);
-        assert_eq!(text(&results), "PASSED (2 of 2 checks), with 1 incident");
-        let mut failed = results.clone();
-        failed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Fail, String::new(), String::new())]);
-        assert_eq!(text(&failed), "FAILED (aborted by the guard)");
-        results.troubles.clear();
-        assert_eq!(text(&results), "PASSED (2 of 2 checks)");
-    }
-
-    #[test]
-    fn run_without_checks_is_labelled_no_incidents_or_degraded_instead_of_passed() {
-        assert_eq!(text(&run_fixtures::quiet()), "NO INCIDENTS (no checks)");
-        let errors = Results { troubles: Vec::new(), ..run_fixtures::outage() };
-        assert_eq!(text(&errors), "NO INCIDENTS (2.70% error rate; no checks)");
-        assert_eq!(text(&run_fixtures::explained()), "DEGRADED (1 incident and data loss; no checks)");
-        let mut backlog = run_fixtures::quiet();
-        backlog.figures[0].value *= 2.0;
-        assert_eq!(text(&backlog), "DEGRADED (backlog; no checks)");
-    }
 }

@@ -22,6 +22,10 @@ impl Column {
         Column { is_left_aligned: true, ..self }
     }
 
+    pub(super) fn heading(&self) -> &str {
+        &self.heading
+    }
+
     /// Whether any cell has a value.
     pub(super) fn has_values(&self) -> bool {
         self.cells.iter().any(|cell| cell != format::MISSING)
