@@ -5,6 +5,7 @@
 
 mod audit;
 mod capacity;
+mod command_groups;
 mod help_examples;
 mod import;
 mod render;
@@ -26,6 +27,7 @@ pub(crate) use capacity::{CapacityArgs, Lost};
 use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+pub(crate) use command_groups::command;
 use gameday_syntax::composition::Combination;
 pub(crate) use render::RenderOptions;
 pub(crate) use review::{ReviewArgs, ReviewFormat};
@@ -64,7 +66,7 @@ pub(crate) struct Global {
     /// Print only results, warnings and errors
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
-    /// Also print details, such as simulation speed and the number of files written
+    /// Also print details, such as all metrics of a run and the simulation speed
     #[arg(short, long, global = true, conflicts_with = "quiet")]
     pub(crate) verbose: bool,
     /// When to use colour; `auto` uses it on a terminal, unless NO_COLOR is set

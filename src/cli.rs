@@ -5,13 +5,13 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::FromArgMatches;
 use scripting::Failure;
 
 use crate::args::{Cli, CliCommand};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::{Registry, commands, interrupt, logging, threads};
+use crate::{Registry, args, commands, interrupt, logging, threads};
 
 /// Runs `gameday` with the arguments of this process, and with the strategies of `registry` beside the built-in ones.
 ///
@@ -22,7 +22,7 @@ use crate::{Registry, commands, interrupt, logging, threads};
 /// ```
 pub fn main(registry: Registry) -> ExitCode {
     interrupt::start_clock();
-    let cli = Cli::parse();
+    let cli = Cli::from_arg_matches(&args::command().get_matches()).unwrap_or_else(|error| error.exit());
     let console = Console::new(&cli.global);
     if let Err(error) = logging::start() {
         console.warning(&format!("{error:#}"));

@@ -3,8 +3,9 @@
 pub(super) const GAMEDAY: &str = "\
 Examples:
   gameday run black-friday --open
+  gameday audit .
   gameday new --out shop.ron
-  gameday import k8s/ --out shop.ron";
+  gameday help run";
 
 pub(super) const RUN: &str = "\
 Examples:

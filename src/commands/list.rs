@@ -1,6 +1,8 @@
 //! `gameday list`: lists the available scenarios and the options that a scenario file can use, such as balancers and
 //! steps. It can also describe one type, field or metric.
 
+mod overview;
+
 use std::path::Path;
 
 use anyhow::anyhow;
@@ -50,12 +52,13 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
                     });
                     format!("{all:#}\n")
                 }
-                Format::Human => table(&[
-                    ("scenarios", &scenarios),
-                    ("built-in scenarios (gameday run NAME, or copy one with gameday new NAME --out FILE)", &library),
-                    ("outages", &outages),
-                    ("studies", &studies),
-                ]),
+                Format::Human => console.fit(|width, _| {
+                    overview::overview(
+                        [&[scenarios, studies].concat(), &library, &outages],
+                        console.is_verbose(),
+                        width,
+                    )
+                }),
             }
         }
     };
@@ -214,30 +217,4 @@ fn wrapped(text: &str, width: usize, indent: usize) -> String {
         }
     }
     lines + "\n"
-}
-
-fn table(sections: &[(&str, &[(String, String)])]) -> String {
-    let mut text = String::new();
-    let mut section = |heading: &str, rows: Vec<(&str, &str)>| {
-        let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
-        text.push_str(&format!("{heading}\n"));
-        for (name, about) in rows {
-            text.push_str(&format!("  {name:width$}  {about}\n"));
-        }
-        text.push('\n');
-    };
-    for (heading, files) in sections {
-        if !files.is_empty() {
-            section(heading, files.iter().map(|(file, about)| (file.as_str(), about.as_str())).collect());
-        }
-    }
-    for family in catalog::choices().chunk_by(|choice, next| choice.family == next.family) {
-        section(&family[0].family, family.iter().map(|choice| (choice.name.as_str(), choice.about.as_str())).collect());
-    }
-    text.push_str(concat!(
-        "Run `gameday list NAME` for the fields of one of these, or of a type such as Service, Fault or Study.\n",
-        "NAME can also be a field, an upstream name such as minReadySeconds, or a metric.\n",
-        "Run `gameday list metrics` for the metrics that `expect`, --metric and --goal accept.\n",
-    ));
-    text
 }

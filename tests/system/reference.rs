@@ -133,7 +133,7 @@ fn every_subcommand_and_option_is_documented() {
         rest.split("\n##").next().unwrap()
     };
     let help = scratch.expect(0, "--help");
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let lines = help.lines().take_while(|line| *line != "Options:").filter(|line| line.starts_with("  "));
     let commands: Vec<&str> =
         lines.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next()).collect();
     assert!(commands.len() > 10, "{help}");

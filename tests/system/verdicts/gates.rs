@@ -158,7 +158,7 @@ fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
 /// The names of all subcommands, including the hidden `tune`.
 fn subcommands(scratch: &Scratch) -> Vec<String> {
     let help = scratch.expect(0, "--help");
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let lines = help.lines().take_while(|line| *line != "Options:").filter(|line| line.starts_with("  "));
     let names = lines.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next());
     names.chain(["tune"]).map(str::to_owned).collect()
 }
