@@ -61,6 +61,16 @@ fn reproducing_command(arguments: impl Iterator<Item = String>, files: &[String]
 
 /// The command that runs `subcommand` on the scenario `file`, with each of `overrides` as a `--set` option.
 pub(crate) fn suggested(subcommand: &str, file: impl AsRef<Path>, overrides: &[String]) -> String {
+    format!("gameday {subcommand} {}{}", quoted_path(file.as_ref()), options(overrides))
+}
+
+/// The scenario `file` and its `overrides`, for a command in a report. It does not depend on the current folder.
+pub(crate) fn scenario_in_report(file: &str, overrides: &[String]) -> String {
+    quoted_path(Path::new(&names(&[file.to_owned()])[0])) + &options(overrides)
+}
+
+/// The options that apply `overrides`, each after a space.
+pub(crate) fn options(overrides: &[String]) -> String {
     let option = |set: &String| {
         let selected = |field: &str| set.strip_prefix(field)?.strip_prefix("=\"")?.strip_suffix('"');
         match (selected("environment"), selected("experiment")) {
@@ -69,8 +79,7 @@ pub(crate) fn suggested(subcommand: &str, file: impl AsRef<Path>, overrides: &[S
             _ => format!(" --set {}", quoted(set)),
         }
     };
-    let sets: String = overrides.iter().map(option).collect();
-    format!("gameday {subcommand} {}{sets}", quoted_path(file.as_ref()))
+    overrides.iter().map(option).collect()
 }
 
 /// Quotes `path` for a POSIX shell, in a form that is not mistaken for an option.

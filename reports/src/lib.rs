@@ -7,7 +7,7 @@
 //!
 //! | Output | One scenario | Sweep or comparison |
 //! |---|---|---|
-//! | Terminal text | [`terminal::summary`] | [`terminal::study()`] |
+//! | Terminal text | [`terminal::brief()`], [`terminal::summary`] | [`terminal::study()`] |
 //! | Self-contained HTML page | [`html::report`] | [`html::study()`] |
 //! | Charts, as SVG or [`png()`] | [`plots`] | [`study_plots`] |
 //! | CSV | [`csv::summary`], [`csv::all_series`] | [`csv::study()`] |
@@ -58,6 +58,8 @@
 //! ```
 
 pub mod access_log;
+#[doc(hidden)]
+pub mod answer;
 pub mod capacity;
 mod check_descriptions;
 mod cluster_lookup;
@@ -77,6 +79,7 @@ pub mod otlp;
 #[cfg(feature = "parquet")]
 pub mod parquet;
 pub mod plot;
+mod pod_states;
 mod release_lookup;
 pub mod review;
 pub mod snapshot;
@@ -97,6 +100,8 @@ mod run_fixtures;
 mod study_fixtures;
 
 pub use plot::{Plot, RunCharts, plots, png, study_plots};
+#[doc(hidden)]
+pub use study_text::headline as study_headline;
 pub use study_text::{Constraint, describe_regression, point_label as configuration_label};
 pub use summary::trigger::describe_trigger;
 pub use worst_incident_summary::describe_worst_incident;

@@ -23,7 +23,12 @@ pub struct Report {
     /// The headings of the table of before and after, and then its rows.
     pub(crate) table: Vec<[String; 4]>,
     pub(crate) sections: Vec<Section>,
-    cases: Vec<(String, Outcome)>,
+    pub(crate) cases: Vec<(String, Outcome)>,
+    /// The values of the last two columns of each row of the table. NaN stands for a missing one.
+    pub(crate) harm: Vec<[f64; 2]>,
+    /// The labelled counts on the first screen of the page, and its next step with a command.
+    pub(crate) numbers: Vec<(&'static str, usize)>,
+    pub(crate) next: Option<(String, String)>,
 }
 
 /// A titled list of entries in a review report.
@@ -33,7 +38,7 @@ pub struct Section {
     pub(crate) entries: Vec<Entry>,
     is_shortened: bool,
     /// The SARIF level of the entries, if they are results.
-    level: Option<&'static str>,
+    pub(crate) level: Option<&'static str>,
 }
 
 /// One item in a review report, such as a configuration change or a finding, with its details.
@@ -146,6 +151,9 @@ impl Report {
             table: Vec::new(),
             sections,
             cases,
+            harm: Vec::new(),
+            numbers: Vec::new(),
+            next: None,
         }
     }
 
@@ -156,12 +164,22 @@ impl Report {
         Report { command, ..self }
     }
 
-    /// Adds a table whose last two columns are the values before and after. Without `rows`, there is none.
+    /// Adds a table whose last two columns are the harm before and after. Each row has its cells and those two values.
+    /// Without `rows`, there is no table.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_table(self, headings: [&str; 4], rows: Vec<[String; 4]>) -> Report {
+    pub fn with_table(self, headings: [&str; 4], rows: Vec<([String; 4], [f64; 2])>) -> Report {
         let headings = (!rows.is_empty()).then(|| headings.map(str::to_owned));
-        Report { table: headings.into_iter().chain(rows).map(|row| row.map(|cell| printable(&cell))).collect(), ..self }
+        let (rows, harm): (Vec<_>, _) = rows.into_iter().unzip();
+        let table = headings.into_iter().chain(rows).map(|row| row.map(|cell| printable(&cell))).collect();
+        Report { table, harm, ..self }
+    }
+
+    /// Adds labelled counts to the page, and its next step: a sentence, and a command that may be empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_answer(self, numbers: Vec<(&'static str, usize)>, (text, command): (&str, &str)) -> Report {
+        Report { numbers, next: Some((text.to_owned(), command.to_owned())), ..self }
     }
 
     /// The report as a self-contained page.

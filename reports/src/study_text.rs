@@ -6,7 +6,8 @@
 
 mod ranking;
 
-pub(crate) use ranking::{headline, infeasible, leaders, sentence};
+pub use ranking::headline;
+pub(crate) use ranking::{infeasible, leaders, sentence};
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::possible;
@@ -230,7 +231,7 @@ mod tests {
     #[test]
     fn headline_names_winners_and_their_significance() {
         let mut results = balancers();
-        insta::assert_snapshot!(headline(&results), @"Best by p99 latency across 2 settings of rate: a tie at 1 and balancer=LeastConnections at 1. The lead is clear at 1 of 2.");
+        insta::assert_snapshot!(headline(&results), @"Choose balancer=LeastConnections: it has the best p99 latency at 1 of 2 values of rate, and is tied at the rest.");
         results.winners.remove(0);
         insta::assert_snapshot!(headline(&results), @"At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind.");
         results.winners.clear();

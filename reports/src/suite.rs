@@ -67,7 +67,8 @@ pub enum Status {
 }
 
 impl Status {
-    const ALL: [Status; 5] = [Status::Pass, Status::Fail, Status::Inconclusive, Status::Changed, Status::Invalid];
+    pub(crate) const ALL: [Status; 5] =
+        [Status::Pass, Status::Fail, Status::Inconclusive, Status::Changed, Status::Invalid];
 
     /// The status as a label, and as it is counted in a sentence.
     pub(crate) fn words(self) -> (&'static str, &'static str) {
@@ -80,7 +81,7 @@ impl Status {
         }
     }
 
-    fn verdict(self) -> Verdict {
+    pub(crate) fn verdict(self) -> Verdict {
         match self {
             Status::Pass => Verdict::Pass,
             Status::Fail | Status::Changed => Verdict::Fail,
@@ -133,7 +134,7 @@ impl Suite {
         Suite { verdict, tests, extended }
     }
 
-    fn count(&self, status: Status) -> usize {
+    pub(crate) fn count(&self, status: Status) -> usize {
         self.tests.iter().filter(|test| test.status == status).count()
     }
 

@@ -2,6 +2,7 @@
 //!
 //! The ranking algorithm is in `gameday_experiments::study`. This module sets its budget and prints the ranking.
 
+mod answer;
 mod json;
 mod text;
 
@@ -76,10 +77,12 @@ fn advise_until(
         return Ok(without_baseline(args, place.as_ref(), console));
     };
     let advice = &recommendation.advice;
-    let exit = save_and_print(&advice.results, &recommendation.plan, place, console, || match args.format {
-        Format::Json => console.result(&format!("{:#}\n", json::data(&recommendation))),
-        Format::Human => console.result(&console.fit(|width, _| text::describe(&recommendation, width))),
-    })?;
+    let addition = answer::addition(&recommendation, args);
+    let exit =
+        save_and_print(&advice.results, (&recommendation.plan, addition), place, console, || match args.format {
+            Format::Json => console.result(&format!("{:#}\n", json::data(&recommendation))),
+            Format::Human => console.result(&console.fit(|width, _| text::describe(&recommendation, width))),
+        })?;
     let outcome = recommendation.outcome();
     if let Some(best) = advice.cures.first().filter(|_| outcome.is_acceptable) {
         let overrides = [args.overrides.all(), best.set.clone()].concat();

@@ -2,6 +2,7 @@
 //!
 //! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
 
+mod answer;
 mod gate;
 mod resilience_score_check;
 mod stored_results;
@@ -179,7 +180,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     };
     warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
     let plan = &prepared.plan;
-    let mut place = args.study.out.as_ref().map(|path| StudyFolder::begin(path, plan, false, console)).transpose()?;
+    let place = args.study.out.as_ref().map(|path| StudyFolder::begin(path, plan, false, console)).transpose()?;
     let (results, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
         (Ended::Results(results, _), observed) => (results, observed),
         (Ended::Missing(missing), _) => bail!("{missing} runs are missing"),
@@ -190,17 +191,18 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut gate = Gate::default();
     gate.check_disruption(&sides, &prepared.configurations);
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
-    if let Some(place) = &mut place {
-        let headline = gate.headline().map(|text| (text, gate.verdict()));
-        place.addition = Some(Addition {
-            verdicts: Vec::new(),
-            json: gate_json(args, &results, &gate),
-            headline,
-            sentences: gate.sentences(),
-        });
-    }
+    let addition = Addition {
+        verdicts: Vec::new(),
+        has_checks: false,
+        json: gate_json(args, &results, &gate),
+        answer: (
+            "compare",
+            answer::answer(&results, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results))),
+        ),
+        sentences: gate.sentences(),
+    };
     let print = || show(&results, &plan.limits, &gate, args, console);
-    if let exit @ Exit::Interrupted = save_and_print(&results, plan, place, console, print)? {
+    if let exit @ Exit::Interrupted = save_and_print(&results, (plan, addition), place, console, print)? {
         return Ok(exit);
     }
     Ok(exit(args, &results, &gate, console))

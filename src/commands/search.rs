@@ -4,6 +4,7 @@
 //! never overwritten, because the user may have edited it.
 
 mod output;
+mod page;
 mod scope;
 
 use std::fs;
@@ -36,6 +37,7 @@ const DEFAULT_LIMITS: (u64, SimDuration) = (300, SimDuration::from_secs(600));
 const REPORT_RUNS: u32 = 5;
 /// The maximum number of failing fault schedules that a results folder stores for the next search.
 const KNOWN_MAX: usize = 20;
+const REPORT: &str = "report.html";
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
     crate::extension_file::check(args.save.as_deref())?;
@@ -96,6 +98,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         Format::Human => console.result(&console.fit(|width, _| report.text(width)))?,
     }
     kept?;
+    console.report(&place.join(REPORT));
     match (&args.save, &outcome.finding) {
         (Some(path), Some(finding)) => {
             let comment = format!("`gameday search` found that these faults violate a goal: {}.", finding.goal.words());
@@ -208,7 +211,7 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
         // name.
         let files = data_files::read(&args.file, &report.subject.given)?;
         let text = data_files::copy(&files, scenario(report, finding, args), |name, content| match name {
-            "manifest.json" | "search.json" => Ok(None),
+            "manifest.json" | "search.json" | REPORT => Ok(None),
             name if data_files::is_unfiltered_copy(&folder.place().join(name), content, &files) => {
                 folder.write_now(name, content).with_context(|| format!("cannot replace {name}"))?;
                 Ok(Some(name.to_owned()))
@@ -222,6 +225,7 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyho
     let data = format!("{:#}\n", marked(report.data()));
     if !folder.has_already("search.json", &data) {
         folder.write("search.json", data)?;
+        folder.write(REPORT, page::page(report, args))?;
         folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "search": schedules }))?;
     }
     Ok(())

@@ -29,7 +29,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         bail!("a goal is required, such as --goal \"min cost\"");
     }
     remove_duplicates(&mut prepared);
-    let mut place =
+    let place =
         args.study.out.as_ref().map(|path| StudyFolder::begin(path, &prepared.plan, false, console)).transpose()?;
     let reporter = StudyReporter::new(args.study.progress, console.is_quiet());
     let nowhere = ();
@@ -53,17 +53,19 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(session.stopped(place.as_ref()));
     };
     let verdict = StudyVerdict::new(&tuned.results, assessed);
-    place.iter_mut().for_each(|place| place.addition = Some(verdict.addition()));
-    let exit = save_and_print(&tuned.results, &prepared.plan, place, console, || match args.study.format {
-        Format::Json => {
-            let object = json!({ "best": tuned.best, "rivals": tuned.rivals, "rounds": tuned.rounds, "runs": tuned.runs, "results": tuned.results });
-            console.result(&format!("{:#}\n", merged(object, verdict.json())))
-        }
-        Format::Human => {
-            let text =
-                |width, color| summary(&tuned.results, &prepared.plan.limits, width, color) + &verdict.text(width);
-            console.result(&console.fit(text))?;
-            console.result(&answer(&tuned, &prepared.plan, &search))
+    let addition = verdict.addition(&tuned.results, &prepared.plan);
+    let exit = save_and_print(&tuned.results, (&prepared.plan, addition), place, console, || {
+        match args.study.format {
+            Format::Json => {
+                let object = json!({ "best": tuned.best, "rivals": tuned.rivals, "rounds": tuned.rounds, "runs": tuned.runs, "results": tuned.results });
+                console.result(&format!("{:#}\n", merged(object, verdict.json())))
+            }
+            Format::Human => {
+                let text =
+                    |width, color| summary(&tuned.results, &prepared.plan.limits, width, color) + &verdict.text(width);
+                console.result(&console.fit(text))?;
+                console.result(&answer(&tuned, &prepared.plan, &search))
+            }
         }
     })?;
     Ok(match exit {

@@ -8,6 +8,7 @@ use anyhow::{Context, bail, ensure};
 use gameday_analysis::Template;
 use language::schema::Scenario;
 use measured::verification::{ComparedMetric, Prediction, Verification, verify as compare};
+use reports::answer::Answer;
 use reports::terminal::{paragraph, quantity};
 use reports::verification::{ComparedTest, HEADINGS};
 use serde_json::json;
@@ -78,7 +79,9 @@ pub(crate) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<Exi
         folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;
     }
     let command = shell_command::command(&[std::slice::from_ref(&args.file), &names].concat());
-    folder.write("report.html", reports::html::verification(name, (&headline, verdict), &shown, &command))?;
+    let deciding = results.iter().position(|result| result.verdict == verdict).unwrap_or(0);
+    let answer = answer((verdict, &headline), &shown[deciding], &results[deciding]);
+    folder.write("report.html", reports::html::verification(name, &answer, (&shown, deciding), &command))?;
     folder.write("verify.json", data)?;
     folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "verify": true }))?;
     console.report(&place.join("report.html"));
@@ -120,6 +123,27 @@ fn headline(verdict: Verdict, results: &[Verification]) -> String {
         Verdict::Fail => format!("The scenario does not predict {tests}."),
         _ => format!("The comparison with {tests} is inconclusive."),
     }
+}
+
+/// The first screen of the report, for the test that decides the verdict.
+fn answer((verdict, headline): (Verdict, &str), test: &ComparedTest, result: &Verification) -> Answer {
+    let mut answer = Answer::of(verdict, headline);
+    let (off, agreed): (Vec<_>, Vec<_>) = test.rows.iter().zip(&result.metrics).partition(|(_, own)| !own.agrees);
+    if let Some(([name, measured, _, range, _], _)) = off.first() {
+        answer.reason("Mismatch", &format!("{name} was measured at {measured}, but predicted at {range}"));
+    }
+    result.notes.iter().for_each(|note| answer.reason("Note", note));
+    answer.reason(&test.file, &test.sentences[0]);
+    for ([name, measured, predicted, _, result], _) in off.into_iter().chain(agreed) {
+        answer.number(&format!("{name}, measured"), measured, &format!("{result}: predicted {predicted}"));
+    }
+    let next = match verdict {
+        Verdict::Pass => "The scenario can be trusted at this load. Find its limit with `gameday capacity`.",
+        Verdict::Fail => "Correct the scenario's service times or limits before you rely on it, and verify again.",
+        _ => "Measure the scenario's unknowns or record a longer test, and verify again.",
+    };
+    answer.next(next, "");
+    answer
 }
 
 fn shown(name: &str, test: &LoadTest, result: &Verification) -> ComparedTest {

@@ -163,12 +163,12 @@ pub(crate) fn stopped(place: Option<&StudyFolder>, console: &Console) -> Exit {
 /// After Ctrl-C the results are printed, but the report is not written.
 pub(crate) fn save_and_print(
     results: &StudyResults,
-    plan: &Plan,
+    (plan, addition): (&Plan, Addition),
     place: Option<StudyFolder>,
     console: &Console,
     print: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<Exit> {
-    let kept = place.map(|place| place.finish(results, plan)).transpose();
+    let kept = place.map(|place| place.finish(results, (plan, addition))).transpose();
     print()?;
     match kept? {
         Some(Ok(path)) => console.report(&path.join("report.html")),
@@ -182,12 +182,11 @@ pub(crate) fn save_and_print(
 /// Saves and prints a complete sweep with its verdict, and returns the exit code.
 pub(crate) fn conclude_sweep(
     (plan, samples, results): (&Plan, &[Vec<Sample>], &StudyResults),
-    mut place: StudyFolder,
+    place: StudyFolder,
     (format, gate): (Format, &SweepGate),
     console: &Console,
 ) -> anyhow::Result<Exit> {
     let verdict = StudyVerdict::new(results, StudyAssessment::new(plan, samples, results));
-    place.addition = Some(verdict.addition());
     let print = || {
         console.result(&match format {
             Format::Json => format!("{:#}\n", marked(merged(json!(results), verdict.json()))),
@@ -197,7 +196,7 @@ pub(crate) fn conclude_sweep(
         })
     };
     let fail_on = if gate.no_fail { FailOn::Nothing } else { FailOn::Failure }.or_strict(gate.fail_on_inconclusive);
-    Ok(match save_and_print(results, plan, Some(place), console, print)? {
+    Ok(match save_and_print(results, (plan, verdict.addition(results, plan)), Some(place), console, print)? {
         Exit::Pass => fail_on.exit(verdict.verdict, Exit::CheckFailed),
         interrupted => interrupted,
     })

@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_experiments::study::{Plan, variants};
+use gameday_experiments::study::{Plan, variants, with_replicas};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use reports::answer::Answer;
 use serde_json::json;
 use sim_core::digest::Digest;
 use sim_core::results::Verdict;
@@ -26,8 +27,6 @@ use crate::stored_results::{Simulator, marked, merged};
 pub(crate) struct StudyFolder {
     pub(crate) cells: Cells,
     shared: bool,
-    /// Extra content for the report and `study.json`.
-    pub(crate) addition: Option<Addition>,
 }
 
 /// The verdict of a study and the findings behind it, for its report.
@@ -35,9 +34,12 @@ pub(crate) struct StudyFolder {
 pub(crate) struct Addition {
     /// The verdict of each configuration of a sweep. Empty for a comparison.
     pub(crate) verdicts: Vec<Option<Verdict>>,
+    /// Whether the configurations of a sweep have anything to pass or fail.
+    pub(crate) has_checks: bool,
     /// An object with further keys of `study.json`.
     pub(crate) json: serde_json::Value,
-    pub(crate) headline: Option<(String, Verdict)>,
+    /// The subcommand that ran the study, and its answer.
+    pub(crate) answer: (&'static str, Answer),
     pub(crate) sentences: Vec<String>,
 }
 
@@ -79,11 +81,7 @@ impl StudyFolder {
 
     fn open(path: &Path, plan: &Plan, simulator: Simulator, shared: bool) -> anyhow::Result<StudyFolder> {
         let text = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "sources": simulator.id(), "plan": plan }));
-        let place = StudyFolder {
-            cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator },
-            shared,
-            addition: None,
-        };
+        let place = StudyFolder { cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator }, shared };
         let written = place.cells.folder.write_now(PLAN, format!("{text:#}\n"));
         written.with_context(|| format!("cannot write to {}", path.display()))?;
         remove_stale_claims(path)?;
@@ -95,15 +93,14 @@ impl StudyFolder {
     pub(crate) fn finish(
         mut self,
         results: &StudyResults,
-        plan: &Plan,
+        (plan, addition): (&Plan, Addition),
     ) -> anyhow::Result<Result<PathBuf, StudyFolder>> {
         if is_requested() {
             return Ok(Err(self));
         }
         let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
-        let addition = self.addition.take();
-        let study = addition.iter().fold(json!(results), |study, addition| merged(study, addition.json.clone()));
-        let study = format!("{:#}\n", marked(study));
+        let Addition { verdicts, has_checks, json, answer, sentences } = addition;
+        let study = format!("{:#}\n", marked(merged(json!(results), json)));
         // Of the processes that share a folder, only the first to finish writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {
             return Ok(Ok(self.path().to_owned()));
@@ -111,22 +108,29 @@ impl StudyFolder {
         for (name, text) in reports::csv::study(results) {
             self.cells.folder.write(&name, text)?;
         }
-        if let Some(Addition { verdicts, .. }) = addition.as_ref().filter(|own| !own.verdicts.is_empty()) {
-            self.cells.folder.write("configurations.csv", reports::csv::configurations(results, verdicts))?;
+        if !verdicts.is_empty() {
+            self.cells.folder.write("configurations.csv", reports::csv::configurations(results, &verdicts))?;
         }
+        // Without checks, every configuration is inconclusive, which is not worth a chart.
+        let verdicts = if has_checks { &verdicts[..] } else { &[] };
+        let costed = if has_checks { &with_replicas(plan, results, &self.cells) } else { results };
         let variants = variants(plan, results, &self.cells);
-        let plots = reports::study_plots(results, variants.as_ref());
+        let plots =
+            [reports::plot::verdict_plots(costed, verdicts), reports::study_plots(results, variants.as_ref())].concat();
         let image = |plot| (!is_requested()).then(|| reports::png(plot));
         let Some(images) = plots.par_iter().map(image).collect::<Option<Vec<_>>>() else { return Ok(Err(self)) };
         for (plot, image) in plots.iter().zip(images) {
             self.cells.folder.write(&format!("plots/{}.svg", plot.name), &plot.svg)?;
             self.cells.folder.write(&format!("plots/{}.png", plot.name), image)?;
         }
-        let (headline, sentences) =
-            addition.map(|addition| (addition.headline, addition.sentences)).unwrap_or_default();
-        let headline = headline.as_ref().map(|(text, verdict)| (text.as_str(), *verdict));
         let source = (plan.text.as_str(), plan.command.as_str());
-        let page = reports::html::study_with_findings(results, variants.as_ref(), source, headline, &sentences);
+        let page = reports::html::study_with_answer(
+            (results, (costed, verdicts)),
+            variants.as_ref(),
+            source,
+            (answer.0, &answer.1),
+            &sentences,
+        );
         self.cells.folder.write("report.html", page)?;
         self.cells.folder.write(STUDY, study)?;
         let digest = Digest::combine(results.points.iter().map(|point| point.digest));

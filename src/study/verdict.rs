@@ -1,16 +1,20 @@
 //! Describes the verdict of a sweep or a tuning search, and the configurations that their assessment rejects.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Answer, StudyAssessment};
+use gameday_experiments::study::{Answer, Plan, StudyAssessment};
+use reports::answer::Answer as PageAnswer;
 use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
 use super::Addition;
+use crate::shell_command;
 
 /// The maximum number of rejected configurations in the text. JSON has all of them.
 const LISTED_MAX: usize = 10;
+/// The maximum number of rejected configurations on the first screen of the report.
+const EXPLAINED_MAX: usize = 2;
 
 pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
@@ -19,6 +23,7 @@ pub(crate) struct StudyVerdict {
     /// A sentence for each rejected configuration.
     rejected: Vec<String>,
     assessments: Vec<Option<Assessment>>,
+    answer: Answer,
 }
 
 impl StudyVerdict {
@@ -49,7 +54,13 @@ impl StudyVerdict {
             Some(format!("{}: {}.", label(point), reports::verdict::reasons(&missed, &objections).first()?))
         };
         let rejected = assessed.points.iter().enumerate().filter_map(rejection).collect();
-        StudyVerdict { verdict: assessed.verdict(), reason, rejected, assessments: assessed.points }
+        StudyVerdict {
+            verdict: assessed.verdict(),
+            reason,
+            rejected,
+            assessments: assessed.points,
+            answer: assessed.answer,
+        }
     }
 
     /// The keys that the verdict adds to the JSON object of the results.
@@ -74,16 +85,83 @@ impl StudyVerdict {
     }
 
     /// What the verdict adds to the results folder.
-    pub(crate) fn addition(&self) -> Addition {
+    pub(crate) fn addition(&self, results: &StudyResults, plan: &Plan) -> Addition {
         let rejected = self.listed().map(|sentence| format!("Not passing: {sentence}"));
-        // The best configuration stays the headline of the report, unless the verdict contradicts it.
-        let is_headline =
-            self.verdict != Verdict::Pass && self.assessments.iter().flatten().any(Assessment::has_criteria);
         Addition {
             json: self.json(),
             verdicts: self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)).collect(),
-            headline: is_headline.then(|| (self.headline(), self.verdict)),
-            sentences: (!is_headline).then(|| self.headline()).into_iter().chain(rejected).collect(),
+            has_checks: self.has_checks(),
+            answer: ("sweep", self.page_answer(results, plan)),
+            sentences: [self.headline()].into_iter().chain(rejected).collect(),
+        }
+    }
+
+    fn has_checks(&self) -> bool {
+        self.assessments.iter().flatten().any(Assessment::has_criteria)
+    }
+
+    /// The best configuration is the headline of the report, unless the verdict contradicts it.
+    fn page_answer(&self, results: &StudyResults, plan: &Plan) -> PageAnswer {
+        let count = |verdict| self.assessments.iter().flatten().filter(|own| own.verdict() == verdict).count();
+        let all = self.assessments.len();
+        let ranking = reports::study_headline(results);
+        let mut answer = match (self.verdict, count(Verdict::Fail)) {
+            (Verdict::Inconclusive, _) if !self.has_checks() => {
+                PageAnswer::new(Verdict::Inconclusive, "Inconclusive: ranked, but there are no checks", &ranking)
+            }
+            (Verdict::Pass, 0) => PageAnswer::of(Verdict::Pass, &ranking),
+            (Verdict::Pass, failed) => {
+                let label = format!("Passed with the best choice; {failed} of {all} configurations failed");
+                PageAnswer::new(Verdict::Pass, &label, &ranking)
+            }
+            (Verdict::Fail, failed @ 1..) => {
+                PageAnswer::of(Verdict::Fail, &format!("{failed} of {all} configurations failed: {}.", self.reason))
+            }
+            (verdict, _) => {
+                let (first, rest) = self.reason.split_once(' ').unwrap_or((&self.reason, ""));
+                let first =
+                    ["With", "The", "No", "An"].into_iter().find(|word| word.to_lowercase() == first).unwrap_or(first);
+                PageAnswer::of(verdict, &format!("{first} {rest}."))
+            }
+        };
+        self.rejected.iter().take(EXPLAINED_MAX).for_each(|sentence| answer.reason("Not passing", sentence));
+        if self.verdict != Verdict::Pass && self.has_checks() {
+            answer.reason("Ranking", &ranking);
+        }
+        let labels = [("Fail", Verdict::Fail), ("Inconclusive", Verdict::Inconclusive), ("Pass", Verdict::Pass)];
+        for (label, verdict) in labels.into_iter().filter(|(_, own)| self.has_checks() && count(*own) > 0) {
+            answer.number(label, &count(verdict).to_string(), &format!("of {all} configurations"));
+        }
+        let (text, point) = self.next_step(results);
+        let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
+        let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
+        answer.next(text, shell_command::options(&Vec::from_iter(settings)).trim_start());
+        answer
+    }
+
+    /// The next step, and the configuration whose options it needs.
+    fn next_step(&self, results: &StudyResults) -> (&'static str, Option<usize>) {
+        let needs_replications =
+            |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
+        match self.answer {
+            Answer::GroupUnacceptable(point) => {
+                ("To find a fix, run `gameday advise` on the scenario with:", Some(point))
+            }
+            Answer::NearLimit(..) => ("Repeat the sweep with more replications (--reps).", None),
+            Answer::Recommended(_) if !self.has_checks() => {
+                ("Add an SLO to `expect`, so that each configuration can pass or fail.", None)
+            }
+            Answer::Recommended(point) if needs_replications(point) => {
+                ("Repeat the sweep with more replications (--reps).", None)
+            }
+            Answer::Recommended(point) if self.verdict != Verdict::Pass => {
+                ("To see what is undecided, run `gameday run` on the scenario with:", Some(point))
+            }
+            Answer::Recommended(_) if results.winners.len() != 1 => {
+                ("Apply the choice that the headline names, or keep today's.", None)
+            }
+            Answer::Recommended(point) => ("Apply the best configuration:", Some(point)),
+            _ => ("Widen the range of the parameters, or run `gameday advise` to find another fix.", None),
         }
     }
 }

@@ -46,7 +46,10 @@ fn a_killed_sweep_resumes_with_identical_results() {
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("the best is balancer=LeastConnections with p99 latency"), "{text}");
     let page = fs::read_to_string(scratch.0.join("whole/report.html")).unwrap();
-    assert!(page.contains("Best by ") && page.contains("gameday sweep queue.ron --param"), "{page}");
+    assert!(
+        page.contains("Choose balancer=LeastConnections") && page.contains("gameday sweep queue.ron --param"),
+        "{page}"
+    );
     assert!(!page.contains("--threads") && scratch.0.join("whole/plots/latency-p99-heat.png").exists());
     let again = sweep_with(&[&long[..], &["killed", "--threads", "2"]].concat());
     let mut child = scratch.command(&again).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();

@@ -1,13 +1,12 @@
 //! The Alerts section: each alerting rule with its outcome.
 
-use std::fmt::Write as _;
-
+use maud::{Markup, html};
 use sim_core::alert::{AlertOutcome, AlertRule};
 use sim_core::order::Order;
 use sim_core::results::Results;
 
-use super::escape;
-use super::table::{Column, table, titled};
+use super::parts;
+use super::table::{Column, table};
 use crate::format;
 use crate::summary::monitoring::{label, tally};
 
@@ -16,31 +15,19 @@ const RULES_MAX: usize = 400;
 /// Up to this many rules share one table. Beyond that, rules that did not fire go in collapsed tables, one per outcome.
 const UNFOLDED_MAX: usize = 15;
 
-pub(super) fn section(page: &mut String, results: &Results) {
+pub(super) fn section(results: &Results) -> Markup {
     let mut rules = results.alert_rules();
     if rules.is_empty() {
-        return;
+        return Markup::default();
     }
     rules.order_by_key(|rule| (rule.outcome, rule.fired_s.map(f64::to_bits), rule.reason.is_empty()));
-    page.push_str("<section aria-labelledby=\"alerts\">\n<h2 id=\"alerts\">Alerts</h2>\n");
     let replication = if results.replications > 1 { ", in the first replication" } else { "" };
     let caption = format!("{}{replication}", tally(&rules));
     let shown =
         if rules.len() > UNFOLDED_MAX { rules.partition_point(|rule| rule.fired_s.is_some()) } else { rules.len() };
     let (open, folded) = rules.split_at(shown);
-    if open.is_empty() {
-        let _ = writeln!(page, "<p>{}.</p>", escape(&caption));
-    } else {
-        table(page, &caption, &columns(open));
-    }
-    let mut is_cut = open.len() > RULES_MAX;
-    for group in folded.chunk_by(|rule, next| rule.outcome == next.outcome) {
-        let title = format!("{} {}", format::count(group.len() as f64), label(group[0].outcome));
-        let _ = writeln!(page, "<details>\n<summary>{title}</summary>");
-        titled(page, &title, &columns(group));
-        page.push_str("</details>\n");
-        is_cut |= group.len() > RULES_MAX;
-    }
+    let groups = Vec::from_iter(folded.chunk_by(|rule, next| rule.outcome == next.outcome));
+    let is_cut = groups.iter().chain([&open]).any(|group| group.len() > RULES_MAX);
     let has = |outcome| rules.iter().any(|rule| rule.outcome == outcome);
     let notes = [
         (
@@ -54,10 +41,16 @@ pub(super) fn section(page: &mut String, results: &Results) {
         (is_cut, "The tables are truncated; alert_rules.csv has all rules."),
     ];
     let notes: Vec<&str> = notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note).collect();
-    if !notes.is_empty() {
-        let _ = writeln!(page, "<p class=\"about\">{}</p>", notes.join(" "));
+    html! {
+        @if open.is_empty() { p { (caption) "." } } @else { (table(&caption, &columns(open))) }
+        @for group in groups {
+            details {
+                summary { (format::count(group.len() as f64)) " " (label(group[0].outcome)) }
+                (table("", &columns(group)))
+            }
+        }
+        (parts::note(&notes.join(" ")))
     }
-    page.push_str("</section>\n");
 }
 
 fn columns(rules: &[AlertRule]) -> Vec<Column> {

@@ -2,8 +2,10 @@
 
 use sim_core::results::Verdict;
 
-use super::page_layout;
+use super::page::Page;
+use super::parts;
 use super::table::{Column, table};
+use crate::answer::Answer;
 use crate::capacity::{Curve, LoadPoint};
 use crate::format;
 use crate::plot::capacity_for_page;
@@ -11,11 +13,15 @@ use crate::plot::capacity_for_page;
 /// Renders the capacity report of the scenario `name` as HTML. `command` is the shell command that reproduces the
 /// results. All text is escaped.
 pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve: &Curve, command: &str) -> String {
-    let mut page = String::new();
-    page_layout::begin(&mut page, name);
-    page_layout::opening(&mut page, name, "", headline, details);
-    page.push_str("<main>\n");
-    let charts = page.len();
+    capacity_with(name, &Answer::of(headline.1, headline.0), details, curve, command)
+}
+
+/// Renders the capacity report like [`capacity`], with a whole answer.
+#[doc(hidden)]
+pub fn capacity_with(name: &str, answer: &Answer, details: &[String], curve: &Curve, command: &str) -> String {
+    let mut page = Page::new("capacity", name, answer);
+    page.lead = capacity_for_page(curve);
+    page.section("more", "Findings", parts::list(details));
     if !curve.points.is_empty() {
         let cells = |unit: &str, value: fn(&LoadPoint) -> Option<f64>| {
             curve.points.iter().map(|point| format::quantity(value(point).unwrap_or(f64::NAN), unit)).collect()
@@ -26,12 +32,8 @@ pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve
             Column::numbers("p50", cells("ms", |point| point.p50_ms)),
             Column::numbers("p99", cells("ms", |point| point.p99_ms)),
         ];
-        page.push_str("<section aria-labelledby=\"loads\">\n<h2 id=\"loads\">Loads</h2>\n");
-        table(&mut page, "Requests at each load", &columns);
-        page.push_str("</section>\n");
+        page.section("loads", "Loads", table("Requests at each load", &columns));
     }
-    page_layout::reproduction(&mut page, "Reproduce this search", command, &[]);
-    page_layout::end(&mut page);
-    page_layout::charts(&mut page, charts, &capacity_for_page(curve), 0);
-    page
+    page.section("again", "Reproduce", parts::command(command));
+    page.render()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use maud::Markup;
 use sim_core::results::Results;
 
 use super::table::{Column, table};
@@ -11,11 +12,11 @@ use crate::metrics_by_subject::subject_ranking::Ranking;
 /// The maximum number of rows in the Causes table. causes.csv has all causes.
 const CAUSES_MAX: usize = 12;
 
-/// Writes the Causes section, if any request failed or was slow.
-pub(super) fn section(page: &mut String, results: &Results) {
+/// The table of causes, if any request failed or was slow.
+pub(super) fn section(results: &Results) -> Markup {
     let mut all = results.entries("causes", ["cause", "at", "caller", "workload", "failed", "late", "from_s", "to_s"]);
     if all.is_empty() {
-        return;
+        return Markup::default();
     }
     let ranking = Ranking::new(results);
     // Insert in reverse, so that the higher-ranked entry wins if, say, a service and a component share a name.
@@ -42,7 +43,5 @@ pub(super) fn section(page: &mut String, results: &Results) {
         ..=CAUSES_MAX => String::new(),
         all => format!(": {CAUSES_MAX} of {all}; causes.csv has all"),
     };
-    page.push_str("<section aria-labelledby=\"causes\">\n<h2 id=\"causes\">Causes</h2>\n");
-    table(page, &format!("Failed or slow requests{scope}, by first cause{more}"), &columns);
-    page.push_str("</section>\n");
+    table(&format!("Failed or slow requests{scope}, by first cause{more}"), &columns)
 }

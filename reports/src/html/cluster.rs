@@ -1,12 +1,12 @@
 //! The Cluster section: node and pod totals, releases, scaling, self-healing, and the event logs.
 
-use std::fmt::Write as _;
-
+use maud::{Markup, html};
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
-use super::table::{Column, table, titled};
-use super::{SUBJECTS_MAX, escape, shown_of, unbroken};
+use super::metrics::{SUBJECTS_MAX, shown_of};
+use super::parts;
+use super::table::{Column, table};
 use crate::cluster_lookup::{self, FLEET, Fleet, HealingOutcomes};
 use crate::format;
 use crate::metrics_by_subject::subject_ranking::Ranking;
@@ -16,10 +16,10 @@ use crate::release_lookup::{self, Release};
 /// The maximum number of entries shown per log. The CSV file has all of them.
 pub(super) const LOG_MAX: usize = 50;
 /// A log with more entries than this is collapsed.
-const LOG_OPEN: usize = 12;
+const LOG_OPEN: usize = 6;
 
-/// Writes the Cluster section, if the results include a cluster.
-pub(super) fn section(page: &mut String, results: &Results) {
+/// The Cluster section, if the results include a cluster.
+pub(super) fn section(results: &Results) -> Markup {
     let facts = cluster_lookup::facts(results);
     let mut fleets = cluster_lookup::fleets(results);
     let healed = cluster_lookup::healing_outcomes(results);
@@ -27,33 +27,17 @@ pub(super) fn section(page: &mut String, results: &Results) {
     let is_long = fleets.len() > SUBJECTS_MAX;
     let was_scaled = |fleet: &Fleet<'_>| is_long && cluster_lookup::changes(fleet.desired);
     Ranking::new(results).sort(&mut fleets, |fleet| (("service", fleet.service), f64::from(was_scaled(fleet))));
-    let logs: Vec<&Log> = LOGS.iter().filter(|log| cluster_lookup::log(results, log.name).is_some()).collect();
-    if facts.is_empty() && fleets.is_empty() && logs.is_empty() {
-        return;
-    }
-    page.push_str("<section aria-labelledby=\"cluster\">\n<h2 id=\"cluster\">Cluster</h2>\n");
-    if !facts.is_empty() {
-        page.push_str("<dl class=\"facts\">\n");
-        for (name, fact) in facts {
-            let _ = writeln!(page, "<div><dt>{name}</dt><dd>{}</dd></div>", escape(&unbroken(&fact)));
-        }
-        page.push_str("</dl>\n");
-    }
     let releases = release_lookup::releases(results);
-    if !releases.is_empty() {
-        released(page, &releases);
+    html! {
+        (parts::facts(&facts))
+        @if !releases.is_empty() { (released(&releases)) }
+        @if !fleets.is_empty() { (replicas(&fleets)) }
+        @if !healed.is_empty() { (healings(&healed)) }
+        @for log in &LOGS { (log.render(results)) }
     }
-    if !fleets.is_empty() {
-        replicas(page, &fleets);
-    }
-    if !healed.is_empty() {
-        healings(page, &healed);
-    }
-    logs.into_iter().for_each(|log| log.write(page, results));
-    page.push_str("</section>\n");
 }
 
-fn released(page: &mut String, releases: &[Release<'_>]) {
+fn released(releases: &[Release<'_>]) -> Markup {
     let column = |cell_text: &dyn Fn(&Release<'_>) -> String| releases.iter().map(cell_text).collect::<Vec<String>>();
     let mut columns = vec![
         Column::names("release", column(&|release| release.name.to_owned())),
@@ -64,10 +48,10 @@ fn released(page: &mut String, releases: &[Release<'_>]) {
         columns.push(Column::numbers(heading, column(&|release| release.metric(at))));
     }
     columns.retain(Column::has_content);
-    table(page, "Release outcomes and impact", &columns);
+    table("Release outcomes and impact", &columns)
 }
 
-fn replicas(page: &mut String, all: &[Fleet<'_>]) {
+fn replicas(all: &[Fleet<'_>]) -> Markup {
     let fleets = &all[..all.len().min(SUBJECTS_MAX)];
     let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), cluster_lookup::count);
     let mut columns = vec![Column::names("service", fleets.iter().map(|fleet| fleet.service.to_owned()).collect())];
@@ -75,10 +59,10 @@ fn replicas(page: &mut String, all: &[Fleet<'_>]) {
         columns.push(Column::numbers(heading, fleets.iter().map(|fleet| metric(fleet.values[at])).collect()));
     }
     columns.retain(Column::has_content);
-    table(page, &format!("Replica counts of services that were scaled or changed{}", shown_of(all.len())), &columns);
+    table(&format!("Replica counts of services that were scaled or changed{}", shown_of(all.len())), &columns)
 }
 
-fn healings(page: &mut String, healed: &[HealingOutcomes]) {
+fn healings(healed: &[HealingOutcomes]) -> Markup {
     let column = |cell_text: &dyn Fn(&HealingOutcomes) -> String| healed.iter().map(cell_text).collect::<Vec<String>>();
     let columns = [
         Column::names("cause", column(&|entry| entry.cause.clone())),
@@ -88,7 +72,7 @@ fn healings(page: &mut String, healed: &[HealingOutcomes]) {
         Column::numbers("in progress at end", column(&|entry| format::count(entry.unfinished))),
         Column::numbers("mean time to recover", column(&|entry| format::measured_duration(entry.took_s))),
     ];
-    table(page, "Self-healing, by cause and action", &columns);
+    table("Self-healing, by cause and action", &columns)
 }
 
 /// Describes how an event log of the results is shown as a table.
@@ -249,8 +233,8 @@ const LOGS: [Log; 10] = [
 ];
 
 impl Log {
-    fn write(&self, page: &mut String, results: &Results) {
-        let Some(log) = cluster_lookup::log(results, self.name) else { return };
+    fn render(&self, results: &Results) -> Markup {
+        let Some(log) = cluster_lookup::log(results, self.name) else { return Markup::default() };
         let column = |name: &str| log.columns.iter().position(|known| known == name);
         let columns = self.columns.iter().filter_map(|(name, heading, cell)| {
             let at = column(name)?;
@@ -275,17 +259,16 @@ impl Log {
         let all = log.rows.len();
         let of_first = if results.replications > 1 { " (first replication)" } else { "" };
         let title = format!("{}{of_first}: {}", self.title, format::count(all as f64));
-        let open = if all > LOG_OPEN { "" } else { " open=\"\"" };
-        let _ = writeln!(page, "<details class=\"log\"{open}>\n<summary>{}</summary>", escape(&title));
-        if !self.note.is_empty() {
-            let _ = writeln!(page, "<p>{}</p>", self.note);
+        html! {
+            details.log open=[(all <= LOG_OPEN).then_some("")] {
+                summary { (title) }
+                (parts::note(self.note))
+                (table("", &columns))
+                @if all > LOG_MAX {
+                    p.about { "Showing the first " (LOG_MAX) " entries. See " (self.name) ".csv for all of them." }
+                }
+            }
         }
-        titled(page, &title, &columns);
-        if all > LOG_MAX {
-            let _ =
-                writeln!(page, "<p>Showing the first {LOG_MAX} entries. See {}.csv for all of them.</p>", self.name);
-        }
-        page.push_str("</details>\n");
     }
 }
 

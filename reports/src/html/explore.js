@@ -1,5 +1,5 @@
 //! Makes the charts of a page one instrument: one cursor, one zoom, one set of switches, and times in the text that
-//! lead to their moment. It follows chart.js in one script.
+//! lead to their moment. It follows the modules of the map in one script, after chart.js and map.js.
 //!
 //! It only adds: the drawn pictures stay in the page, for paper and for where no script runs.
 
@@ -41,7 +41,8 @@ class Explorer {
     // Where the cursor stops.
     this.stops = [...new Set([this.whole.from, this.whole.to, ...data.flatMap((one) => one.times.flat())])].sort((a, b) => a - b);
     this.toolbar = new Toolbar(this);
-    this.charts[0].element.parentElement.before(this.toolbar.element);
+    const section = this.charts[0].element.closest('section');
+    section[section.id === 'answer' ? 'after' : 'before'](this.toolbar.element);
     this.draw();
     // Also hears of charts that are unfolded.
     const resized = new ResizeObserver(() => {
@@ -76,6 +77,7 @@ class Explorer {
     Object.assign(this, changes);
     this.charts.forEach((chart) => chart.point(this.cursor, this.pinned, this.selection));
     this.toolbar.update();
+    if (this.cursor !== null) this.onCursor?.(this.cursor);
   }
 
   toggle(what) {
@@ -248,7 +250,7 @@ function linkMoments(explorer) {
     element.addEventListener('click', () => element.hash === location.hash && jump());
     return element;
   };
-  const prose = [...document.body.querySelectorAll('p, li, td, th, dd')].filter((element) => !element.closest('figure, .toolbar'));
+  const prose = [...document.body.querySelectorAll('p, li, td, th, dd')].filter((element) => !element.closest('figure, .toolbar, .next'));
   for (const node of prose.flatMap((element) => [...element.childNodes])) {
     if (node.nodeType !== Node.TEXT_NODE || !CLOCK.test(node.data)) continue;
     node.replaceWith(...node.data.split(CLOCK).map((part, at) => (at % 2 && isInRun(part) ? link(part) : part)));
@@ -257,5 +259,30 @@ function linkMoments(explorer) {
   jump();
 }
 
+/// Opens the collapsed parts around the target of a link, and all of them for paper.
+function unfold() {
+  const reveal = (hash) => {
+    const target = document.getElementById(decodeURIComponent(hash.slice(1)));
+    for (let fold = target?.closest('details'); fold; fold = fold.parentElement.closest('details')) fold.open = true;
+    target?.scrollIntoView();
+  };
+  document.querySelector('nav').addEventListener('click', ({ target }) => target.hash && reveal(target.hash));
+  addEventListener('hashchange', () => reveal(location.hash));
+  addEventListener('beforeprint', () => document.querySelectorAll('.fold').forEach((fold) => (fold.open = true)));
+  reveal(location.hash);
+}
+
 const sources = [...document.querySelectorAll('figure > script[type="application/json"]')];
-if (sources.length) linkMoments(new Explorer(sources));
+const explorer = sources.length ? new Explorer(sources) : null;
+const mapSource = document.getElementById('map-data');
+if (mapSource) {
+  const data = JSON.parse(mapSource.textContent);
+  const draw = (element, moment, size) => {
+    const plan = { regions: [], parts: data.parts.map((part) => (part.kind === 'component' ? { ...part, type: 'component' } : part)) };
+    return new SystemMap(element, plan, moment, { arrange: (cards, links, gap) => arrange(cards, links, gap, size) });
+  };
+  const show = showTimeline(mapSource.previousElementSibling, data, { draw, Viewport, html, clock, onTime: (time) => explorer?.pin(time) });
+  if (explorer) explorer.onCursor = show;
+}
+if (explorer) linkMoments(explorer);
+unfold();

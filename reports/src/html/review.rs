@@ -1,58 +1,115 @@
 //! Renders the report of `gameday review` or `gameday audit`.
 
-use std::fmt::Write as _;
-
+use maud::{Markup, html};
+use sim_core::order::Order;
 use sim_core::results::Verdict;
 
-use super::table::{Column, titled};
-use super::{escape, page_layout};
+use super::page::Page;
+use super::parts;
+use super::table::{Column, table};
+use crate::answer::Answer;
 use crate::format;
-use crate::review::{Entry, Report};
+use crate::plot::paired_bars::{Pair, PairChart};
+use crate::plot::verdict_grid::{GridCell, GridChart};
+use crate::plot::{Caption, Chart, on_page};
+use crate::review::{Entry, Outcome, Report};
+
+/// The maximum numbers of pairs of bars, and of test cases, in the chart.
+const PAIRS_MAX: usize = 6;
+const CASES_MAX: usize = 12;
 
 pub(crate) fn review(report: &Report) -> String {
-    let name = format!("gameday {}", report.command);
+    let answer = answer(report);
+    let name = if report.command == "audit" { "Audit of the system" } else { "Review of the change" };
+    let mut page = Page::new(report.command, name, &answer);
+    page.lead = on_page(harm(report).or_else(|| cases(report)).as_slice());
+    if let Some((headings, rows)) = report.table.split_first() {
+        let kinds = [Column::names, Column::text, Column::numbers, Column::numbers];
+        let column = |at: usize| kinds[at](&headings[at], rows.iter().map(|row| row[at].clone()).collect());
+        page.section("harm", "Harm", table("", &[0, 1, 2, 3].map(column)));
+    }
+    for (index, section) in report.sections.iter().enumerate() {
+        page.section(&format!("part-{index}"), section.title, html! { @for own in &section.entries { (entry(own)) } });
+    }
+    page.render()
+}
+
+fn answer(report: &Report) -> Answer {
     let verdict = match report.verdict {
         "regression" | "weak points" => Verdict::Fail,
         "inconclusive" => Verdict::Inconclusive,
         _ => Verdict::Pass,
     };
-    let mut page = String::new();
-    page_layout::begin(&mut page, &name);
-    let headline = format!("{}: {}", format::capitalised(report.verdict), report.summary);
-    page_layout::opening(&mut page, &name, "", (&headline, verdict), &[]);
-    page.push_str("<main>\n");
-    if let Some((headings, rows)) = report.table.split_first() {
-        let kinds = [Column::names, Column::text, Column::numbers, Column::numbers];
-        let column = |at: usize| kinds[at](&headings[at], rows.iter().map(|row| row[at].clone()).collect());
-        titled(&mut page, "Before and after", &[0, 1, 2, 3].map(column));
+    let [label, headline] = [report.verdict, &report.summary].map(format::capitalised);
+    let mut answer = Answer::new(verdict, &label, &headline);
+    let level = if verdict == Verdict::Fail { "error" } else { "warning" };
+    let deciding = report.sections.iter().find(|section| verdict != Verdict::Pass && section.level == Some(level));
+    if let Some(first) = deciding.map(|section| &section.entries[0]).filter(|first| !headline.contains(&first.text)) {
+        answer.reason(if first.place.is_empty() { "Cause" } else { &first.place }, &first.text);
+        for (detail, _) in first.details.iter().take(2) {
+            let (label, text) =
+                detail.split_once(": ").filter(|(label, _)| !label.contains(' ')).unwrap_or(("Effect", detail));
+            answer.reason(label, text);
+        }
     }
-    for (index, section) in report.sections.iter().enumerate() {
-        // Writing to a String cannot fail.
-        let _ = writeln!(
-            page,
-            "<section aria-labelledby=\"part-{index}\">\n<h2 id=\"part-{index}\">{}</h2>",
-            section.title
-        );
-        section.entries.iter().for_each(|own| entry(&mut page, own));
-        page.push_str("</section>\n");
-    }
-    page_layout::end(&mut page);
-    page
+    report.numbers.iter().for_each(|(label, count)| answer.number(label, &format::count(*count as f64), ""));
+    report.next.iter().for_each(|(text, command)| answer.next(text, command));
+    answer
 }
 
-fn entry(page: &mut String, entry: &Entry) {
-    let place = if entry.place.is_empty() { String::new() } else { format!("<code>{}</code> ", escape(&entry.place)) };
-    let tag = if entry.details.is_empty() { "span" } else { "strong" };
-    let _ = writeln!(page, "<p class=\"entry\">{place}<{tag}>{}</{tag}></p>", escape(&entry.text));
-    if !entry.details.is_empty() {
-        page.push_str("<ul class=\"details entry\">\n");
-        for (text, command) in &entry.details {
-            let command = command.as_ref().map(|own| format!("<br><code>{}</code>", escape(own))).unwrap_or_default();
-            let _ = writeln!(page, "<li>{}{command}</li>", escape(text));
+/// The harm of the first rows of the table, before and after.
+fn harm(report: &Report) -> Option<Chart> {
+    let ([.., before, after], rows) = report.table.split_first()?;
+    let pair = |([name, measure, first, second], values): (&[String; 4], &[f64; 2])| Pair {
+        name: format!("{name}: {measure}"),
+        values: [(values[0], first.clone()), (values[1], second.clone())],
+    };
+    let pairs =
+        Vec::from_iter(rows.iter().zip(&report.harm).filter(|(_, own)| own[0].is_finite()).map(pair).take(PAIRS_MAX));
+    let shown = if rows.len() > pairs.len() { format!("{} of {} · ", pairs.len(), rows.len()) } else { String::new() };
+    let subtitle = format!("{shown}less is better · each pair has its own scale · \"of\" counts the requests of a run");
+    let caption = Caption::new("harm".to_owned(), "Harm in each drill".to_owned(), subtitle);
+    (!pairs.is_empty()).then(|| Chart::Pairs(PairChart { caption, sides: [before.clone(), after.clone()], pairs }))
+}
+
+/// The result of each test case, the worst first.
+fn cases(report: &Report) -> Option<Chart> {
+    let row = |(name, outcome): &(String, Outcome)| {
+        let (verdict, value) = match outcome {
+            Outcome::Passed => (Verdict::Pass, String::new()),
+            Outcome::Failed(reason) => (Verdict::Fail, reason.clone()),
+            Outcome::Inconclusive(reason) => (Verdict::Inconclusive, reason.clone()),
+        };
+        (name.clone(), vec![Some(GridCell { verdict, label: verdict.label().to_owned(), value, is_chosen: false })])
+    };
+    let mut cases = Vec::from_iter(&report.cases);
+    cases.order_by_key(|(_, outcome)| (*outcome == Outcome::Passed, !matches!(outcome, Outcome::Failed(_))));
+    let subtitle = match cases.len() {
+        0 => return None,
+        1..=CASES_MAX => "the worst first".to_owned(),
+        all => format!("the worst {CASES_MAX} of {all}"),
+    };
+    let caption = Caption::new("cases".to_owned(), "What was tested".to_owned(), subtitle);
+    Some(Chart::Grid(GridChart {
+        caption,
+        columns: vec![String::new()],
+        rows: cases.into_iter().take(CASES_MAX).map(row).collect(),
+    }))
+}
+
+fn entry(entry: &Entry) -> Markup {
+    html! {
+        p.entry {
+            @if !entry.place.is_empty() { code { (entry.place) } " " }
+            @if entry.details.is_empty() { (entry.text) } @else { strong { (entry.text) } }
         }
-        page.push_str("</ul>\n");
-    }
-    if !entry.diff.is_empty() {
-        page_layout::text(page, "Diff", &entry.diff.join("\n"), usize::MAX, "");
+        @if !entry.details.is_empty() {
+            ul.details {
+                @for (text, command) in &entry.details {
+                    li { (text) (parts::command(command.as_deref().unwrap_or_default())) }
+                }
+            }
+        }
+        (parts::preformatted(&entry.diff.join("\n")))
     }
 }

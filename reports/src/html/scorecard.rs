@@ -1,16 +1,15 @@
 //! The Resilience scorecard section: each principle with its result, finding and recommendation.
 
+use maud::{Markup, html};
 use sim_core::results::{Results, Score};
 
 use super::table::{Column, table};
 use crate::{check_descriptions, format};
 
-pub(super) fn section(page: &mut String, results: &Results) {
+pub(super) fn section(results: &Results) -> Markup {
     if results.scorecard.is_empty() {
-        return;
+        return Markup::default();
     }
-    page.push_str("<section aria-labelledby=\"scorecard\">\n<h2 id=\"scorecard\">Resilience scorecard</h2>\n");
-    page.extend(check_descriptions::resilience_score(results).map(|score| format!("<p>{score}.</p>\n")));
     let cells = |cell_text: &dyn Fn(&Score) -> String| results.scorecard.iter().map(cell_text).collect::<Vec<_>>();
     let columns = [
         Column::names("principle", cells(&|score| score.principle.clone())),
@@ -24,6 +23,8 @@ pub(super) fn section(page: &mut String, results: &Results) {
             }),
         ),
     ];
-    table(page, "Results of two-minute experiments, each with a different disruption", &columns);
-    page.push_str("</section>\n");
+    html! {
+        @if let Some(score) = check_descriptions::resilience_score(results) { p { (score) "." } }
+        (table("Results of two-minute experiments, each with a different disruption", &columns))
+    }
 }

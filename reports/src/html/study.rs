@@ -1,14 +1,17 @@
 //! Renders the report of a sweep or comparison: the best configurations, charts, differences, the metrics of every
 //! configuration and the study file.
 
+use maud::{Markup, html};
 use sim_core::digest::Digest;
 use sim_core::results::{Series, Verdict};
 use sim_core::study::{Comparison, StudyResults, Winner};
 
-use super::page_layout;
+use super::page::Page;
+use super::parts;
 use super::table::{Column, table};
+use crate::answer::Answer;
 use crate::format;
-use crate::plot::{misses_constraint, study_plots_for_page};
+use crate::plot::{PagePlot, misses_constraint, study_plots_for_page, verdicts_for_page};
 use crate::study_text::{
     behind, difference, footer, group_label, headline, infeasible, label_within_group, leaders, p_value, percent,
     placeholder_text, point_label, relative, runs, sentence, value,
@@ -18,10 +21,8 @@ use crate::study_text::{
 const ROWS_MAX: usize = 300;
 /// The maximum number of tied configurations listed in one table cell.
 const TIES_MAX: usize = 12;
-/// The maximum number of sentences about the best configurations at the top of the page.
+/// The maximum number of sentences about the best configurations.
 const SENTENCES_MAX: usize = 12;
-/// The study file shown in the report is truncated to this many characters.
-const FILE_MAX: usize = 60_000;
 
 /// Renders the report of a study as an HTML document of less than 2 MB.
 ///
@@ -31,8 +32,8 @@ pub fn study(results: &StudyResults, variants: Option<&Series>, file: &str, comm
     study_with_findings(results, variants, (file, command), None, &[])
 }
 
-/// Renders a study's report like [`study`], with extra `findings` at the top of the page. If `verdict` is given, it
-/// becomes the headline, and the usual headline is shown below it.
+/// Renders a study's report like [`study`], with extra `findings`. If `verdict` is given, it becomes the headline, and
+/// the usual headline is the first finding.
 pub fn study_with_findings(
     results: &StudyResults,
     variants: Option<&Series>,
@@ -40,44 +41,51 @@ pub fn study_with_findings(
     verdict: Option<(&str, Verdict)>,
     findings: &[String],
 ) -> String {
-    let mut page = String::new();
-    page_layout::begin(&mut page, &results.study);
-    let mut details: Vec<String> = match results.winners.len() {
-        0 | 1 => Vec::new(),
-        _ => {
-            results.winners.iter().take(SENTENCES_MAX).map(|winner| format!("{}.", sentence(results, winner))).collect()
-        }
+    let answer = match verdict {
+        Some((text, verdict)) => Answer::of(verdict, text),
+        None => Answer::new(Verdict::Inconclusive, "Ranked, without a verdict", &headline(results)),
     };
-    details.push(format!("{}.", footer(results)));
-    let headline = headline(results);
-    let details = Vec::from_iter(verdict.map(|_| headline.clone()).into_iter().chain(findings.to_vec()).chain(details));
-    let verdict = verdict.unwrap_or((&headline, Verdict::Pass));
-    page_layout::opening(&mut page, &results.study, &results.description, verdict, &details);
-    page.push_str("<main>\n");
-    section(&mut page, "winners", "Best configurations", &[&winners(results)]);
-    let charts = page.len();
-    section(&mut page, "differences", "Differences", &[&differences(results)]);
-    section(&mut page, "frontier", "Pareto frontier", &[&frontier(results)]);
-    section(&mut page, "figures", "All configurations", &[&points(results)]);
-    page_layout::reproduction(&mut page, "Reproduce this study", command, &facts(results));
-    page_layout::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
-    page_layout::end(&mut page);
-    page_layout::charts(&mut page, charts, &study_plots_for_page(results, variants), 0);
-    page
+    study_with_answer((results, (results, &[])), variants, (file, command), ("sweep", &answer), findings)
+}
+
+/// Renders the report of the study that `subcommand` ran. `verdicts` has the verdict of each configuration of a sweep,
+/// and is empty for other studies. `costed` is `results` with any further metric of cost.
+#[doc(hidden)]
+pub fn study_with_answer(
+    (results, (costed, verdicts)): (&StudyResults, (&StudyResults, &[Option<Verdict>])),
+    variants: Option<&Series>,
+    (file, command): (&str, &str),
+    (subcommand, answer): (&str, &Answer),
+    findings: &[String],
+) -> String {
+    let mut page = Page::new(subcommand, &results.study, answer);
+    let mut plots = study_plots_for_page(results, variants);
+    page.lead = verdicts_for_page(costed, verdicts);
+    if page.lead.is_empty() && !plots.is_empty() {
+        // The time series of a comparison show when and how a variant went wrong.
+        let is_lead = |plot: &PagePlot| subcommand != "sweep" && plot.wide.name == "variants";
+        page.lead.push(plots.remove(plots.iter().position(is_lead).unwrap_or(0)));
+    }
+    let groups = results.winners.iter().filter(|_| results.winners.len() > 1).take(SENTENCES_MAX);
+    let groups = groups.map(|winner| format!("{}.", sentence(results, winner)));
+    let sentences = [headline(results)].into_iter().chain(findings.to_vec()).chain(groups);
+    let sentences = Vec::from_iter(sentences.chain([format!("{}.", footer(results))]));
+    page.section("more", "Findings", html! { (parts::list(&sentences)) (parts::note(&results.description)) });
+    page.section("winners", "Best configurations", shown(winners(results)));
+    page.section("figures", "All configurations", shown(points(results)));
+    page.charts(plots, 0);
+    page.folded("differences", "Differences", shown(differences(results)));
+    page.section("frontier", "Pareto frontier", shown(frontier(results)));
+    let source = html! { (parts::command(command)) (parts::facts(&facts(results))) (parts::file("Study file", file)) };
+    page.section("again", "Reproduce", source);
+    page.render()
 }
 
 /// A table's caption and columns, or `None` if there is nothing to show.
 type OptionalTable = Option<(String, Vec<Column>)>;
 
-fn section(page: &mut String, id: &str, title: &str, tables: &[&OptionalTable]) {
-    if tables.iter().all(|shown| shown.is_none()) {
-        return;
-    }
-    page.push_str(&format!("<section aria-labelledby=\"{id}\">\n<h2 id=\"{id}\">{title}</h2>\n"));
-    for (caption, columns) in tables.iter().copied().flatten() {
-        table(page, caption, columns);
-    }
-    page.push_str("</section>\n");
+fn shown(own: OptionalTable) -> Markup {
+    own.map(|(caption, columns)| table(&caption, &columns)).unwrap_or_default()
 }
 
 /// Builds the table of winners. For each group of configurations, it shows the best (or those tied for best) and the
@@ -245,8 +253,8 @@ mod tests {
             "class=\"headline",
             "balancer=LeastConnections",
             "id=\"winners\"",
-            "id=\"charts\"",
             "id=\"figures\"",
+            "id=\"charts\"",
             "gameday sweep x.ron",
             "a &lt; b",
         ];
@@ -258,8 +266,7 @@ mod tests {
     /// A table as text: the headings, then one line per row.
     fn rows(shown: OptionalTable) -> Vec<String> {
         let (caption, columns) = shown.expect("a table");
-        let mut html = String::new();
-        table(&mut html, &caption, &columns);
+        let html = table(&caption, &columns).0;
         let tree = roxmltree::Document::parse(&html).expect("well-formed");
         let rows = tree.descendants().filter(|node| node.has_tag_name("tr"));
         rows.map(|row| row.children().filter_map(|cell| cell.text()).collect::<Vec<_>>().join(" | ")).collect()

@@ -1,9 +1,38 @@
-//! Renders HTML tables from typed columns, each table in a keyboard-accessible scroll region.
+//! Renders HTML tables from typed columns.
+//!
+//! A table never scrolls sideways. If the screen is too narrow for its columns, each row becomes a block of labelled
+//! values.
 
-use std::fmt::Write as _;
+use maud::{Markup, html};
 
-use super::escape;
 use crate::format;
+
+/// A cell of text is assumed to wrap at this many characters.
+const WRAPPED: usize = 18;
+/// The classes of tables: the most characters in a row, the name, and the screen width in pixels from which they fit.
+const WIDTHS: [(usize, &str, u32); 5] = [
+    (40, "narrow", 380),
+    (80, "medium", 740),
+    (120, "broad", 1_080),
+    (155, "full", 1_360),
+    (usize::MAX, "vast", 99_999),
+];
+/// The rules that show each row of a table as a block.
+const STACKED: &str = "thead { display: none }
+tbody tr { display: flex; flex-wrap: wrap; gap: 0.1rem 1rem; padding: 0.5rem 0; border-bottom: 1px solid var(--rule) }
+tbody tr > * { min-width: 0; padding: 0; border: 0; text-align: left; white-space: normal }
+tbody th { flex-basis: 100% }
+td::before { content: attr(data-label) ' '; color: var(--muted); font-weight: 400 }
+td.empty { display: none }";
+
+/// The style sheet that stacks each class of tables on the screens that are too narrow for it.
+pub(super) fn style() -> String {
+    let rules = |(_, class, pixels): (usize, &str, u32)| {
+        let rules = String::from_iter(STACKED.lines().map(|rule| format!("table.{class} {rule}\n")));
+        format!("@media (width < {pixels}px) {{\n{rules}}}\n")
+    };
+    WIDTHS.map(rules).concat()
+}
 
 /// A table column with its heading and cells.
 pub(super) struct Column {
@@ -52,47 +81,47 @@ impl Column {
         self.cells.iter().any(|cell| cell != format::MISSING)
     }
 
-    fn class(&self) -> &'static str {
+    /// The approximate width that the column needs, in characters. Text and headings wrap at spaces.
+    fn width(&self) -> usize {
+        let longest = self.cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);
+        let heading = self.heading.split(' ').map(|word| word.chars().count()).max().unwrap_or(0);
+        let wraps_at = if self.kind == CellKind::Number { usize::MAX } else { WRAPPED };
+        longest.min(wraps_at).max(heading) + 2
+    }
+
+    fn class(&self) -> Option<&'static str> {
         match self.kind {
-            CellKind::Name | CellKind::Text | CellKind::Verdict => " class=\"name\"",
-            CellKind::LongText => " class=\"words\"",
-            CellKind::Number => "",
+            CellKind::Name | CellKind::Text | CellKind::Verdict => Some("name"),
+            CellKind::LongText => Some("words"),
+            CellKind::Number => None,
+        }
+    }
+
+    fn cell(&self, row: usize) -> Markup {
+        let text = self.cells.get(row).map_or(format::MISSING, String::as_str);
+        let is_empty = text.is_empty() || text == format::MISSING;
+        let class = match self.kind {
+            _ if is_empty => Some(format!("{} empty", self.class().unwrap_or_default())),
+            CellKind::Verdict => Some(format!("name {}", text.replace(' ', "-"))),
+            _ => self.class().map(str::to_owned),
+        };
+        html! {
+            @if self.kind == CellKind::Name { th scope="row" class=[class] { (text) } }
+            @else { td class=[class] data-label=(self.heading) { (text) } }
         }
     }
 }
 
-/// Writes a table with `caption`, which is also the accessible name of the table's scroll region.
-pub(super) fn table(page: &mut String, caption: &str, columns: &[Column]) {
-    region(page, caption, &format!("<caption>{}</caption>\n", escape(caption)), columns);
-}
-
-/// Writes a table without a caption, for use below a heading. `title` names the scroll region.
-pub(super) fn titled(page: &mut String, title: &str, columns: &[Column]) {
-    region(page, title, "", columns);
-}
-
-fn region(page: &mut String, label: &str, caption: &str, columns: &[Column]) {
-    let _ = write!(
-        page,
-        "<div class=\"scroll\" role=\"region\" aria-label=\"{}\" tabindex=\"0\">\n<table>\n{caption}<thead><tr>",
-        escape(label)
-    );
-    for column in columns {
-        let _ = write!(page, "<th scope=\"col\"{}>{}</th>", column.class(), escape(&column.heading));
-    }
-    page.push_str("</tr></thead>\n<tbody>\n");
+/// A table with a caption, which may be empty.
+pub(super) fn table(caption: &str, columns: &[Column]) -> Markup {
     let rows = columns.iter().map(|column| column.cells.len()).max().unwrap_or(0);
-    for row in 0..rows {
-        page.push_str("<tr>");
-        for column in columns {
-            let cell = escape(column.cells.get(row).map_or(format::MISSING, String::as_str));
-            let _ = match column.kind {
-                CellKind::Name => write!(page, "<th scope=\"row\"{}>{cell}</th>", column.class()),
-                CellKind::Verdict => write!(page, "<td class=\"name {}\">{cell}</td>", cell.replace(' ', "-")),
-                _ => write!(page, "<td{}>{cell}</td>", column.class()),
-            };
+    let width: usize = columns.iter().map(Column::width).sum();
+    let class = WIDTHS.iter().find(|(most, ..)| width <= *most).map(|(_, class, _)| class);
+    html! {
+        table class=[class] {
+            @if !caption.is_empty() { caption { (caption) } }
+            thead { tr { @for column in columns { th scope="col" class=[column.class()] { (column.heading) } } } }
+            tbody { @for row in 0..rows { tr { @for column in columns { (column.cell(row)) } } } }
         }
-        page.push_str("</tr>\n");
     }
-    page.push_str("</tbody>\n</table>\n</div>\n");
 }

@@ -28,7 +28,7 @@ pub(crate) fn svg(chart: &BarChart, canvas: &Canvas) -> String {
         bottom: top + ROW * chart.bars.len() as f64,
     };
     let longest = chart.bars.iter().map(|bar| bar.interval.map_or(bar.value, |(_, high)| high.max(bar.value)));
-    let axis = Axis::linear(longest.fold(0.0, f64::max), if canvas.width > 600.0 { 6 } else { 3 });
+    let axis = Axis::linear(longest.fold(0.0, f64::max), if canvas.is_narrow() { 3 } else { 6 });
     header.render(canvas, area.bottom + 6.0 + 1.6 * face.size, |sheet| {
         paint_axis(sheet, &axis, area, canvas, &chart.unit);
         for (row, (bar, value)) in chart.bars.iter().zip(&values).enumerate() {

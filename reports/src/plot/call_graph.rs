@@ -20,28 +20,31 @@ pub(super) const FAILING: f64 = 1.0;
 /// The maximum width of a box (`BOX_MAX`) and the gap between boxes (`GAP`), in pixels.
 const BOX_MAX: f64 = 210.0;
 const GAP: f64 = 14.0;
-/// The width reserved for an edge that passes through a layer, as a fraction of a box's width.
-const PASSING: f64 = 0.3;
+/// The edges that pass through a layer get `GAP` pixels each, but together at most this fraction of its width.
+const PASSING_MAX: f64 = 0.25;
 /// Half the width, in pixels, of the translucent band that highlights the path to a root cause.
 const HIGHLIGHT: f64 = 7.0;
 /// The number of passes that reorder the boxes within each layer to reduce edge crossings.
 const SWEEPS: usize = 4;
-/// The maximum number of boxes per row, on wide and narrow charts. A larger layer wraps to the next row.
+/// The maximum number of boxes in a layer, on wide and narrow charts. A larger layer is split, so that the edges to
+/// its lower part pass between the boxes of its upper part.
 const ABREAST: (usize, usize) = (6, 3);
 
 /// Renders a call graph as SVG.
 pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
     let header = Header::new(&chart.caption, canvas);
     let face = small(canvas);
-    let plan = Plan::new(chart);
-    let rows = plan.rows(chart, if canvas.width > 600.0 { ABREAST.0 } else { ABREAST.1 });
+    let plan = Plan::new(chart, if canvas.is_narrow() { ABREAST.1 } else { ABREAST.0 });
+    let rows = plan.rows(chart);
     let between = 4.6 * face.size;
     let mut top = header.height() + face.size;
     let mut places = vec![Area { left: 0.0, right: 0.0, top: 0.0, bottom: 0.0 }; plan.depth.len()];
     let mut texts = vec![Vec::new(); chart.nodes.len()];
     for nodes in &rows {
-        let share = |node: usize| if node < chart.nodes.len() { 1.0 } else { PASSING };
-        let slot = (canvas.width - 2.0 * canvas.margin) / nodes.iter().map(|node| share(*node)).sum::<f64>();
+        let boxes = nodes.iter().filter(|node| **node < chart.nodes.len()).count();
+        let width = canvas.width - 2.0 * canvas.margin;
+        let passing = GAP.min(PASSING_MAX * width / (nodes.len() - boxes) as f64);
+        let slot = (width - passing * (nodes.len() - boxes) as f64) / boxes as f64;
         let box_width = (slot - GAP).min(BOX_MAX);
         let mut lines = 0;
         for &node in nodes.iter().filter(|node| **node < chart.nodes.len()) {
@@ -51,7 +54,7 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
         let bottom = top + face.size * (1.4 * lines as f64 + 0.9);
         let mut left = canvas.margin;
         for &node in nodes {
-            let room = slot * share(node);
+            let room = if node < chart.nodes.len() { slot } else { passing };
             let width = if node < chart.nodes.len() { box_width } else { 0.0 };
             let middle = left + room / 2.0;
             places[node] = Area { left: middle - width / 2.0, right: middle + width / 2.0, top, bottom };
@@ -66,8 +69,9 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
         let mut routes: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| route(path, &places)).collect();
         for ((edge, route), path) in chart.edges.iter().zip(&mut routes).zip(&plan.paths) {
             if path[0] != edge.from {
-                // Shift an upward edge sideways, so that it does not cover a downward edge between the same boxes.
-                *route = route.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
+                // Shift the ends of an upward edge, so that it does not cover a downward edge between the same boxes.
+                route.reverse();
+                [0, route.len() - 1].into_iter().for_each(|end| route[end].0 += GAP);
             }
             if edge.is_marked {
                 route.windows(2).for_each(|step| paint_highlight(sheet, step[0], step[1]));
@@ -93,8 +97,8 @@ struct Plan {
 }
 
 impl Plan {
-    /// Places each box one layer below its lowest caller.
-    fn new(chart: &GraphChart) -> Plan {
+    /// Places each box below its lowest caller, in layers of at most `abreast` boxes.
+    fn new(chart: &GraphChart, abreast: usize) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
         // Repeatedly push each callee below its callers. The edges are acyclic, so each pass settles at least one more
@@ -104,6 +108,7 @@ impl Plan {
                 depth[lower] = depth[lower].max(depth[upper] + 1).min(chart.nodes.len());
             }
         }
+        let mut depth = split_layers(&depth, abreast);
         let mut paths = Vec::new();
         for &(upper, lower) in &ends {
             let mut path = vec![upper];
@@ -118,7 +123,7 @@ impl Plan {
     }
 
     /// The nodes of each row, from left to right.
-    fn rows(&self, chart: &GraphChart, abreast: usize) -> Vec<Vec<usize>> {
+    fn rows(&self, chart: &GraphChart) -> Vec<Vec<usize>> {
         let mut layers = vec![Vec::new(); self.depth.iter().copied().max().unwrap_or(0) + 1];
         self.depth.iter().enumerate().for_each(|(node, depth)| layers[*depth].push(node));
         let weight = |node: usize| chart.nodes.get(node).map_or(0.0, |node| node.weight);
@@ -139,28 +144,7 @@ impl Plan {
                 layer.order_by(|a, b| middle(a).total_cmp(&middle(b)));
             }
         }
-        layers.retain(|layer| !layer.is_empty());
-        let mut rows = Vec::new();
-        for layer in layers {
-            // Wrap the layer into evenly filled rows. Count only boxes, because edges that pass through take little
-            // room.
-            let boxes = layer.iter().filter(|node| **node < chart.nodes.len()).count().max(1);
-            let each = boxes.div_ceil(boxes.div_ceil(abreast));
-            let mut row = Vec::new();
-            let mut count = 0;
-            for node in layer {
-                if node < chart.nodes.len() {
-                    if count == each {
-                        rows.push(std::mem::take(&mut row));
-                        count = 0;
-                    }
-                    count += 1;
-                }
-                row.push(node);
-            }
-            rows.push(row);
-        }
-        rows
+        layers
     }
 
     /// The neighbours of `node` in the layer above it, or in the layer below if `above` is false.
@@ -172,6 +156,19 @@ impl Plan {
         });
         joined.collect()
     }
+}
+
+/// Splits the layers that have more than `abreast` boxes into even parts, and returns the new layer of each box.
+fn split_layers(depth: &[usize], abreast: usize) -> Vec<usize> {
+    let mut split = vec![0; depth.len()];
+    let mut first = 0;
+    for layer in 0..=depth.iter().copied().max().unwrap_or(0) {
+        let nodes = Vec::from_iter((0..depth.len()).filter(|node| depth[*node] == layer));
+        let parts = nodes.len().div_ceil(abreast);
+        nodes.iter().enumerate().for_each(|(at, node)| split[*node] = first + at * parts / nodes.len());
+        first += parts;
+    }
+    split
 }
 
 /// Orients each edge as a pair of its upper and lower box. Edges are visited breadth-first from the entry points, and

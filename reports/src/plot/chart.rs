@@ -7,7 +7,10 @@ use plotters::style::RGBColor;
 
 use super::axis::Axis;
 use super::event_periods::{Window, kinds};
+use super::lanes::LaneChart;
+use super::paired_bars::PairChart;
 use super::style::{AXIS, GREEN, ORANGE, VERMILION};
+use super::verdict_grid::GridChart;
 use crate::format;
 
 /// The maximum number of periods, such as faults and releases, that a chart's alternative text lists.
@@ -42,6 +45,9 @@ pub(crate) enum Chart {
     Health(HealthChart),
     Scatter(ScatterChart),
     Graph(GraphChart),
+    Lanes(LaneChart),
+    Grid(GridChart),
+    Pairs(PairChart),
 }
 
 /// A line chart with one or more stacked panels that share the horizontal axis.
@@ -112,6 +118,8 @@ pub(crate) enum LineStyle {
     FilledSteps,
     /// With a dot at each point, because the values between them were not measured.
     Dotted,
+    /// Dots with error bars and no line, for categories, between which there are no values.
+    Points,
 }
 
 /// A horizontal bar chart, with confidence intervals where they are known.
@@ -290,7 +298,9 @@ pub(crate) struct Mark {
     /// The value and the half-width of its confidence interval, on each axis.
     pub(crate) x: (f64, f64),
     pub(crate) y: (f64, f64),
+    /// Whether the point gets a label and error bars.
     pub(crate) is_highlighted: bool,
+    pub(crate) color: RGBColor,
 }
 
 /// A call graph, drawn as boxes and arrows.
@@ -348,6 +358,9 @@ impl Chart {
             Chart::Health(chart) => &chart.caption,
             Chart::Scatter(chart) => &chart.caption,
             Chart::Graph(chart) => &chart.caption,
+            Chart::Lanes(chart) => &chart.caption,
+            Chart::Grid(chart) => &chart.caption,
+            Chart::Pairs(chart) => &chart.caption,
         }
     }
 
@@ -359,6 +372,9 @@ impl Chart {
         | Chart::Heat(HeatChart { caption, .. })
         | Chart::Health(HealthChart { caption, .. })
         | Chart::Scatter(ScatterChart { caption, .. })
+        | Chart::Lanes(LaneChart { caption, .. })
+        | Chart::Grid(GridChart { caption, .. })
+        | Chart::Pairs(PairChart { caption, .. })
         | Chart::Graph(GraphChart { caption, .. })) = &mut self;
         caption.key = key;
         self
@@ -375,6 +391,9 @@ impl Chart {
             Chart::Health(chart) => chart.describe(),
             Chart::Scatter(chart) => chart.describe(),
             Chart::Graph(chart) => chart.describe(),
+            Chart::Lanes(chart) => chart.description.clone(),
+            Chart::Grid(chart) => chart.describe(),
+            Chart::Pairs(chart) => chart.describe(),
         };
         format!("{}. {} {}.", caption.title, what, caption.subtitle)
     }

@@ -2,17 +2,20 @@
 //!
 //! Each known time series has a `Recipe` that defines its chart and title. Any other series gets one chart per column.
 //! If there are too many services or other subjects for one chart, [`shown_services`] selects which to show, and the
-//! subtitle
-//! counts the rest. Charts with no non-zero data are omitted.
+//! subtitle counts the rest. Charts with no non-zero data are omitted.
 
+mod autoscaling;
 mod call_graph;
 mod cluster;
 mod component_impact;
 mod exported_charts;
 mod health_timeline;
 mod heat_map;
+mod injections;
 mod latency_distribution;
 pub(super) mod mitigation_comparison;
+mod pods;
+mod raft;
 mod release;
 mod replication_spread;
 pub(super) mod run_overlay;
@@ -21,6 +24,7 @@ mod shown_services;
 use plotters::style::RGBColor;
 use sim_core::metric;
 use sim_core::results::{Distribution, Group, Results, Series};
+use sim_core::root_cause::Cause;
 
 use super::axis::Axis;
 use super::chart::{Bar, BarChart, Caption, Chart, Line, LineChart, LineStyle, Panel, XAxis};
@@ -105,14 +109,27 @@ pub(super) struct Chosen {
     pub(super) shown: usize,
     /// The number of charts omitted from the report for lack of room.
     pub(super) cut: usize,
+    /// The number of charts after the first that show what happened to Raft groups, autoscalers, pods and faults.
+    pub(super) events: usize,
+    /// The index of the chart that best explains the verdict.
+    pub(super) lead: usize,
 }
 
 pub(super) fn charts(results: &Results) -> Chosen {
     let chooser = Chooser::new(results);
     let Selection { shown: mut charts, redundant, cut } = chooser.select();
-    let counts = (charts.len(), cut.len());
+    let events = [
+        chooser.raft_groups(),
+        chooser.autoscaling(),
+        Vec::from_iter(chooser.pods().into_iter().chain(chooser.injections())),
+    ]
+    .concat();
+    let first = charts.len().min(1);
+    let lead = chooser.lead(&events).map_or(0, |at| first + at);
+    let counts = (charts.len() + events.len(), cut.len(), events.len());
+    charts.splice(first..first, events);
     charts.extend(chooser.only_as_files(redundant.into_iter().chain(cut).collect()));
-    Chosen { charts, shown: counts.0, cut: counts.1 }
+    Chosen { charts, shown: counts.0, cut: counts.1, events: counts.2, lead }
 }
 
 /// A run's charts, split into those that the report shows and those that it omits.
@@ -190,6 +207,17 @@ impl<'a> Chooser<'a> {
         let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));
         shown.extend(promoted.into_iter().chain(rest));
         Selection { shown, redundant, cut }
+    }
+
+    /// The index of the chart in `events` that explains the worst incident: that of a Raft group in its causal chain, or
+    /// of an autoscaled service that was saturated.
+    fn lead(&self, events: &[Chart]) -> Option<usize> {
+        let chain = &self.results.troubles.first()?.why.chain;
+        let explains = |chart: &Chart, cause: &Cause| {
+            let Caption { name, key, .. } = chart.caption();
+            *key == cause.at && (name.starts_with("raft-") || cause.kind == "overload")
+        };
+        events.iter().position(|chart| chain.iter().any(|cause| explains(chart, cause)))
     }
 
     fn is_of_involved_component(&self, chart: &Chart) -> bool {

@@ -1,7 +1,7 @@
 //! Display labels for the enumerated values and series names in results.
 //!
 //! The values are part of the output format and never change, so pages and charts translate them here. A value that is
-//! not listed is shown as it is. The `play` page has the same labels in `map.js` and `panels.js`.
+//! not listed is shown as it is. The `play` page has the same labels in `html/map/map.js` and `panels.js`.
 
 use crate::format;
 

@@ -12,8 +12,6 @@ use super::titles_and_axes::{Header, small};
 const ROW: f64 = 25.0;
 /// The radius of a dot in pixels.
 const DOT: f64 = 4.5;
-/// Below this chart width in pixels, labels are placed above their dots.
-const STACKED: f64 = 600.0;
 /// The maximum widths of row names (`NAMES`) and notes (`NOTES`), as fractions of the chart's width.
 const NAMES: f64 = 0.26;
 const NOTES: f64 = 0.3;
@@ -55,7 +53,7 @@ impl<'a> Layout<'a> {
     fn new(chart: &DotChart, canvas: &'a Canvas) -> Layout<'a> {
         let header = Header::new(&chart.caption, canvas);
         let face = Font { color: INK, ..small(canvas) };
-        let stacked = canvas.width < STACKED;
+        let stacked = canvas.is_narrow();
         let rows = || chart.groups.iter().flat_map(|group| &group.rows);
         let widest = |text: fn(&Dot) -> &String| rows().map(|dot| face.width(text(dot))).fold(0.0, f64::max);
         let room = canvas.width - 2.0 * canvas.margin;

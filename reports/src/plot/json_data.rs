@@ -16,13 +16,13 @@ const POINTS_MAX: usize = 24_000;
 /// if they are closer than the run's duration divided by `TICKS_MAX`.
 const TICKS_MAX: usize = 500;
 
-/// Serialises `chart` for the script. `None` if it has no time axis.
+/// Serialises `chart` for the script. `None` if the script cannot draw it.
 pub(super) fn to_json(chart: &Chart) -> Option<Value> {
     let mut data = match chart {
         Chart::Lines(chart) => lines(chart)?,
         Chart::Heat(chart) => heat(chart)?,
         Chart::Health(chart) => health_timeline(chart),
-        Chart::Bars(_) | Chart::Dots(_) | Chart::Scatter(_) | Chart::Graph(_) => return None,
+        _ => return None,
     };
     data["title"] = json!(chart.caption().title);
     data["subtitle"] = json!(chart.caption().subtitle);
@@ -149,7 +149,7 @@ fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
 }
 
 /// Rounds to five significant digits, but keeps all integer digits. NaN becomes `null`.
-fn rounded(value: f64) -> Value {
+pub(crate) fn rounded(value: f64) -> Value {
     short(if value.abs() >= 1e4 { value.round() } else { format!("{value:.4e}").parse().unwrap_or(f64::NAN) })
 }
 

@@ -13,7 +13,7 @@ use super::primitives::{Area, Sheet};
 use super::shaded_periods::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, Font, INK, PAPER, QUIET_LANE};
 use super::titles_and_axes::{Header, paint_y_grid, small};
-use super::{bars, call_graph, forest_plot, health_timeline, heat_map, scatter};
+use super::{bars, call_graph, forest_plot, health_timeline, heat_map, paired_bars, scatter, verdict_grid};
 
 /// Widths of lines in pixels.
 const LINE: f64 = 2.0;
@@ -45,6 +45,9 @@ pub(crate) fn svg(chart: &Chart, canvas: &Canvas) -> String {
         Chart::Health(chart) => health_timeline::svg(chart, canvas),
         Chart::Scatter(chart) => scatter::svg(chart, canvas),
         Chart::Graph(chart) => call_graph::svg(chart, canvas),
+        Chart::Lanes(chart) => super::lanes::svg(chart, canvas),
+        Chart::Grid(chart) => verdict_grid::svg(chart, canvas),
+        Chart::Pairs(chart) => paired_bars::svg(chart, canvas),
     }
 }
 
@@ -189,7 +192,13 @@ impl<'a> Layout<'a> {
         let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
         // Draw in reverse order, so that the first and most important line ends up on top.
-        for (line, points) in panel.lines.iter().zip(allotted(&needs, points)).rev() {
+        for (at, (line, points)) in panel.lines.iter().zip(allotted(&needs, points)).enumerate().rev() {
+            if line.style == LineStyle::Points {
+                // The dots of a category stand side by side, so that equal values do not hide each other.
+                let shift = (at as f64 - (panel.lines.len() - 1) as f64 / 2.0) * 2.0 * DOT;
+                self.paint_points(sheet, line, (&panel.axis, area), shift);
+                continue;
+            }
             let shown = if stepped(line) { steps(&line.points, points) } else { strokes(&line.points, points) };
             for band in &line.bands {
                 plane.band(&band.points, line.color, BAND);
@@ -207,6 +216,18 @@ impl<'a> Layout<'a> {
                 let (opacity, width) = if line.style == LineStyle::Backdrop { (0.55, BACKDROP) } else { (1.0, LINE) };
                 plane.curve(&dot_as_dash(stroke, &self.x_axis), line.color, opacity, width);
             }
+        }
+    }
+
+    /// Paints a dot with an error bar for each point of `line`, moved to the right by `shift` pixels.
+    fn paint_points(&self, sheet: &Sheet<'_>, line: &Line, (axis, area): (&Axis, Area), shift: f64) {
+        let x = |at: f64| area.x(&self.x_axis, at) + shift;
+        let intervals = line.bands.iter().flat_map(|band| &band.points);
+        for &(at, low, high) in intervals.filter(|(_, low, high)| low.is_finite() && high.is_finite()) {
+            sheet.line(&[(x(at), area.y(axis, low)), (x(at), area.y(axis, high))], line.color, HAIRLINE);
+        }
+        for &(at, value) in line.points.iter().filter(|point| point.1.is_finite()) {
+            sheet.disc(x(at), area.y(axis, value), DOT, line.color);
         }
     }
 

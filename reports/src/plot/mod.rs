@@ -22,9 +22,11 @@ pub(crate) mod event_periods;
 mod forest_plot;
 mod health_timeline;
 mod heat_map;
-mod json_data;
+pub(crate) mod json_data;
 mod labels;
+mod lanes;
 mod line_chart;
+pub(crate) mod paired_bars;
 mod png;
 mod primitives;
 mod scatter;
@@ -32,14 +34,15 @@ mod shaded_periods;
 mod study;
 pub(crate) mod style;
 mod titles_and_axes;
+pub(crate) mod verdict_grid;
 mod verification;
 
 #[cfg(test)]
 mod tests;
 
-use chart::{Caption, Chart};
+pub(crate) use chart::{Caption, Chart};
 pub use png::png;
-use sim_core::results::{Results, Series};
+use sim_core::results::{Results, Series, Verdict};
 use sim_core::rng::hash_name;
 use sim_core::study::StudyResults;
 pub(crate) use study::misses_constraint;
@@ -86,14 +89,30 @@ impl RunCharts {
         &self.plots
     }
 
-    /// Returns the charts to embed in the HTML report, and the number of charts omitted for lack of room.
-    pub(crate) fn for_page(&self) -> (Vec<PagePlot>, usize) {
+    /// Returns the charts to embed in the HTML report.
+    pub(crate) fn for_page(&self) -> PageCharts {
         let shown = &self.chosen.charts[..self.chosen.shown];
         // Recompute the charts' file names, because in the HTML report they need to be unique only among the charts
         // shown.
         let wide = |(plot, chart): (&Plot, &Chart)| Plot { name: file_name(shown, chart.caption()), ..plot.clone() };
-        (for_page(shown, self.plots.iter().zip(shown).map(wide).collect()), self.chosen.cut)
+        let mut others = for_page(shown, self.plots.iter().zip(shown).map(wide).collect());
+        let lead = (!others.is_empty()).then(|| others.remove(self.chosen.lead));
+        let events = others.drain(..self.chosen.events.min(others.len())).collect();
+        let map = others.iter().position(|plot| plot.wide.name == "call-graph").map(|at| others.remove(at));
+        PageCharts { lead, events, map, others, cut: self.chosen.cut }
     }
+}
+
+/// The charts of a run, by their place on its page.
+pub(crate) struct PageCharts {
+    /// The chart that best explains the verdict.
+    pub(crate) lead: Option<PagePlot>,
+    /// The overview, and what happened to Raft groups, autoscalers, pods and faults.
+    pub(crate) events: Vec<PagePlot>,
+    pub(crate) map: Option<PagePlot>,
+    pub(crate) others: Vec<PagePlot>,
+    /// The number of charts that were omitted for lack of room.
+    pub(crate) cut: usize,
 }
 
 /// Draws the charts that `results` have data for, most important first.
@@ -115,22 +134,36 @@ pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plo
     drawn(&study::charts(results, variants), &WIDE)
 }
 
+/// Draws the grid of verdicts and the chart of cost against reliability, for a sweep whose configurations have these
+/// `verdicts`.
+#[doc(hidden)]
+pub fn verdict_plots(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<Plot> {
+    drawn(&study::opening(results, verdicts), &WIDE)
+}
+
+/// Draws the charts of [`verdict_plots`] in the versions that a page embeds.
+pub(crate) fn verdicts_for_page(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<PagePlot> {
+    on_page(&study::opening(results, verdicts))
+}
+
 /// Draws the charts of a study in the versions that its HTML report embeds.
 pub(crate) fn study_plots_for_page(results: &StudyResults, variants: Option<&Series>) -> Vec<PagePlot> {
-    let charts = study::charts(results, variants);
-    for_page(&charts, drawn(&charts, &WIDE))
+    on_page(&study::charts(results, variants))
 }
 
 /// The chart of a capacity curve, if the curve has any points.
 pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot> {
-    let charts = Vec::from_iter(capacity::chart(curve));
-    for_page(&charts, drawn(&charts, &WIDE))
+    on_page(capacity::chart(curve).as_slice())
 }
 
 /// The chart of each load test that has a prediction.
 pub(crate) fn verification_for_page(tests: &[crate::verification::ComparedTest]) -> Vec<PagePlot> {
-    let charts = Vec::from_iter(tests.iter().enumerate().filter_map(verification::chart));
-    for_page(&charts, drawn(&charts, &WIDE))
+    on_page(&Vec::from_iter(tests.iter().enumerate().filter_map(verification::chart)))
+}
+
+/// Draws `charts` in the versions that a page embeds.
+pub(crate) fn on_page(charts: &[Chart]) -> Vec<PagePlot> {
+    for_page(charts, drawn(charts, &WIDE))
 }
 
 /// Combines the `wide` plots of `charts` with their phone versions and JSON data.

@@ -99,6 +99,9 @@ impl<'a> Sheet<'a> {
 
     /// Writes `text` with its baseline at `y`.
     pub(crate) fn text(&self, text: &str, face: Font, anchor: Anchor, x: f64, y: f64) {
+        if text.is_empty() {
+            return;
+        }
         // Convert the baseline to the top position that plotters expects, which is 0.76 em higher.
         let top = y - 0.76 * face.size;
         let position = (scaled(x), scaled(top));

@@ -5,7 +5,7 @@ use sim_core::order::Order;
 use super::axis::Axis;
 use super::chart::{Mark, ScatterChart};
 use super::primitives::{Area, Sheet};
-use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER, SKY};
+use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER};
 use super::titles_and_axes::{Header, paint_x_ticks, paint_y_grid, small};
 
 /// The radii in pixels of a highlighted point and of an ordinary one.
@@ -30,7 +30,7 @@ pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
         let (highlighted, others): (Vec<&Mark>, Vec<&Mark>) = chart.marks.iter().partition(|mark| mark.is_highlighted);
         for mark in &others {
             let (x, y) = spot(mark);
-            sheet.disc(x, y, SMALL_DOT, AXIS);
+            sheet.disc(x, y, SMALL_DOT, mark.color);
         }
         if chart.joined {
             paint_front(sheet, &highlighted, &spot);
@@ -38,7 +38,7 @@ pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
         highlighted.iter().for_each(|mark| paint_whiskers(sheet, mark, chart, area));
         for mark in &highlighted {
             let (x, y) = spot(mark);
-            sheet.disc(x, y, DOT, BLUE);
+            sheet.disc(x, y, DOT, mark.color);
         }
         paint_labels(sheet, &highlighted, &others, &spot, area, canvas);
     })
@@ -80,8 +80,8 @@ fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Ar
     let right = inside(&chart.x.axis, x + dx);
     let low = inside(&chart.y.axis, y - dy);
     let high = inside(&chart.y.axis, y + dy);
-    sheet.line(&[spot(left, y), spot(right, y)], SKY, 1.5);
-    sheet.line(&[spot(x, low), spot(x, high)], SKY, 1.5);
+    sheet.line(&[spot(left, y), spot(right, y)], mark.color, 1.0);
+    sheet.line(&[spot(x, low), spot(x, high)], mark.color, 1.0);
 }
 
 /// Labels each highlighted point on the first side that has room: right, left, above or below. If no side has room, the

@@ -13,10 +13,11 @@ mod main_effects;
 mod pareto_frontier;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 
 use sim_core::metric_value::Metric;
 use sim_core::order::Order;
-use sim_core::results::Series;
+use sim_core::results::{Series, Verdict};
 use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
@@ -35,9 +36,15 @@ const WIDE_SPAN: f64 = 8.0;
 /// If the minimum exceeds this fraction of the maximum, the axis starts near the minimum instead of at zero.
 const HIGH: f64 = 0.7;
 
+/// The charts that open a sweep whose configurations have these `verdicts`. There are none without verdicts.
+pub(crate) fn opening(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<Chart> {
+    let chooser = Chooser { results, verdicts };
+    chooser.verdict_grid().into_iter().chain(chooser.cost_and_reliability()).collect()
+}
+
 /// The charts of `results`, the most important first.
 pub(crate) fn charts(results: &StudyResults, variants: Option<&Series>) -> Vec<Chart> {
-    let chooser = Chooser { results };
+    let chooser = Chooser { results, verdicts: &[] };
     let metrics = chooser.metrics();
     let overlay = variants.and_then(|series| chooser.overlay(series));
     let Some(&deciding) = metrics.first() else { return overlay.into_iter().collect() };
@@ -74,6 +81,7 @@ pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
 
 struct Chooser<'a> {
     results: &'a StudyResults,
+    verdicts: &'a [Option<Verdict>],
 }
 
 impl Chooser<'_> {

@@ -24,6 +24,8 @@ pub(crate) const FAULT_LANE: RGBColor = RGBColor(0xFF, 0xD4, 0x54);
 pub(crate) const FAULT_TINT: f64 = 0.28;
 /// The colour of the lines that mark a fault's start and end.
 pub(crate) const FAULT_EDGE: RGBColor = RGBColor(0xE3, 0xC1, 0x66);
+/// The colour of a fault in a lane chart, in both light and dark mode.
+pub(crate) const FAULT_BAR: RGBColor = RGBColor(0xF0, 0xD2, 0x7A);
 /// The colour of the shading behind the warm-up.
 pub(crate) const QUIET_LANE: RGBColor = RGBColor(0xF1, 0xF3, 0xF5);
 
@@ -33,6 +35,9 @@ pub(crate) const GREEN: RGBColor = RGBColor(0x00, 0x9E, 0x73);
 pub(crate) const SKY: RGBColor = RGBColor(0x56, 0xB4, 0xE9);
 pub(crate) const ORANGE: RGBColor = RGBColor(0xE6, 0x9F, 0x00);
 pub(crate) const PURPLE: RGBColor = RGBColor(0xCC, 0x79, 0xA7);
+
+/// The background of a failed configuration or test, in both light and dark mode.
+pub(crate) const FAILED: RGBColor = RGBColor(0xB3, 0x26, 0x1E);
 
 /// The heat map's scale from low to high: nine steps of one hue, the same in light and dark mode.
 pub(crate) const HEAT: [RGBColor; 9] = [
@@ -104,6 +109,13 @@ pub(crate) struct Canvas {
     pub(crate) label_width: f64,
     /// The maximum number of points in a chart, summed over its lines.
     pub(crate) points: usize,
+}
+
+impl Canvas {
+    /// Whether the chart is too narrow for names beside it, as on a phone.
+    pub(crate) fn is_narrow(&self) -> bool {
+        self.width < 600.0
+    }
 }
 
 /// The dimensions for files, desktop pages and printing.

@@ -37,6 +37,19 @@ fn faulty(mut results: Results) -> Results {
     let row = |text: &str| text.split(',').map(str::to_owned).collect();
     let rows = periods.into_iter().chain(others).map(row).collect();
     results.tables.push(Table::new("health", "kind,subject,state,from_s,to_s,evidence", rows));
+    let roles = [
+        "0,etcd member 0,leader,1",
+        "0,etcd member 1,follower,1",
+        "600,etcd member 0,down,1",
+        "601,etcd member 1,leader,2",
+    ];
+    results.tables.push(Table::new("members", "t_s,member,role,term", roles.map(row).into()));
+    let pods = [
+        "0,node,a-node-with-quite-a-long-name,europe,up,500,0,0,0,0",
+        "700,node,a-node-with-quite-a-long-name,europe,down,0,0,0,0,500",
+    ];
+    let header = "t_s,kind,subject,zone,node_state,ready,updated,unready,terminating,down";
+    results.tables.push(Table::new("pod_states", header, pods.map(row).into()));
     results
 }
 
@@ -162,12 +175,16 @@ fn text_is_never_clipped_or_overlapping() {
     for results in
         [run_fixtures::outage(), run_fixtures::quiet(), run_fixtures::cluster(), run_fixtures::meshed(), crowded()]
     {
-        for super::PagePlot { wide, phone, .. } in super::RunCharts::of(&faulty(results)).for_page().0 {
+        let PageCharts { lead, events, map, others, .. } = RunCharts::of(&faulty(results)).for_page();
+        for PagePlot { wide, phone, .. } in lead.into_iter().chain(events).chain(map).chain(others) {
             [wide, phone].iter().for_each(assert_legible);
         }
     }
     for results in studies() {
-        for super::PagePlot { wide, phone, .. } in study_plots_for_page(&results, None) {
+        let verdict = |at: usize| Some([Verdict::Pass, Verdict::Fail, Verdict::Inconclusive][at % 3]);
+        let opening = verdicts_for_page(&results, &Vec::from_iter((0..results.points.len()).map(verdict)));
+        assert_eq!(opening[0].wide.name, "verdicts");
+        for PagePlot { wide, phone, .. } in opening.into_iter().chain(study_plots_for_page(&results, None)) {
             [wide, phone].iter().for_each(assert_legible);
         }
     }

@@ -1,6 +1,5 @@
 //! States which configuration of a study is best, or which are tied, and how many miss the constraints.
 
-use sim_core::order::Order;
 use sim_core::study::{Comparison, Point, StudyResults, Verdict, Winner};
 
 use super::{ROUNDING, behind, failure_change, group_label, label_within_group, placeholder_text, runs, value};
@@ -10,7 +9,7 @@ use crate::format;
 const NAMES_MAX: usize = 4;
 
 /// The result of the study in one or two sentences.
-pub(crate) fn headline(results: &StudyResults) -> String {
+pub fn headline(results: &StudyResults) -> String {
     match &results.winners[..] {
         [] if !results.unmet.is_empty() => {
             format!("No configuration meets {}. {}", results.unmet.join(" and "), verdicts(results))
@@ -128,28 +127,45 @@ fn is_far(comparison: &Comparison) -> bool {
     comparison.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
 }
 
-/// Whether the winner's lead over the runner-up is both statistically significant and large enough to matter.
-fn is_clear(winner: &Winner) -> bool {
-    winner.rivals.is_empty() && nearest(winner).is_none_or(|nearest| nearest.verdict != Verdict::NoDifference)
-}
-
-/// Summarises a study with several groups of configurations, by counting the groups that each winner has won: "Best by
-/// p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
+/// Says what to choose in a study with several groups of configurations: one candidate that is best or tied for best in
+/// every group, a candidate for each group, or any of them.
 fn tally(results: &StudyResults, winners: &[Winner]) -> String {
-    let best = |winner: &Winner| match leaders(results, winner)[..] {
-        [only] => label_within_group(results, winner, only),
-        _ => "a tie".to_owned(),
+    let names = |winner: &Winner| {
+        Vec::from_iter(leaders(results, winner).into_iter().map(|at| label_within_group(results, winner, at)))
     };
-    let shared = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some());
-    let shared: Vec<&str> = shared.map(|(factor, _)| factor.name.as_str()).collect();
-    let mut text = format!(
-        "Best by {} across {all} settings of {}: {}. The lead is clear at {} of {all}.",
-        format::prose_name(&results.metrics[winners[0].metric].name),
-        shared.join(" and "),
-        counted(winners.iter().map(best).collect()),
-        winners.iter().filter(|winner| is_clear(winner)).count(),
-        all = winners.len()
-    );
+    let best = Vec::from_iter(winners.iter().map(names));
+    let parameters = |is_shared: bool| {
+        let own = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some() == is_shared);
+        Vec::from_iter(own.map(|(factor, _)| factor.name.as_str())).join(" and ")
+    };
+    let metric = format::prose_name(&results.metrics[winners[0].metric].name);
+    let groups = format!("{} values of {}", winners.len(), parameters(true));
+    let is_all_tied =
+        |(own, winner): (&Vec<String>, &Winner)| own.len() > winner.comparisons.len() + winner.excluded.len();
+    let always = Vec::from_iter(best[0].iter().filter(|name| best.iter().all(|own| own.contains(name))).cloned());
+    let mut text = match &always[..] {
+        _ if best.iter().zip(winners).all(is_all_tied) => {
+            format!("The choice of {} makes no significant difference to {metric}, at {groups}.", parameters(false))
+        }
+        [] => {
+            let choice = |(own, winner): (&Vec<String>, &Winner)| {
+                format!("{} at {}", own[0], group_label(results, &winner.shared))
+            };
+            let choices = format::list(&Vec::from_iter(best.iter().zip(winners).map(choice)), NAMES_MAX);
+            format!("The best choice by {metric} depends on {}: {choices}.", parameters(true))
+        }
+        [only] => match best.iter().filter(|own| own.len() == 1).count() {
+            0 => format!("Choose {only}: no other is tied for the best {metric} at all {groups}."),
+            wins if wins == winners.len() => format!("Choose {only}: it has the best {metric} at all {groups}."),
+            wins => format!("Choose {only}: it has the best {metric} at {wins} of {groups}, and is tied at the rest."),
+        },
+        several => {
+            format!(
+                "Choose any of {}: they are tied for the best {metric} at all {groups}.",
+                format::list(several, NAMES_MAX)
+            )
+        }
+    };
     // Also name the configurations that are far behind the winner, because a very bad result matters more than a narrow
     // lead.
     let far = winners.iter().flat_map(|winner| {
@@ -159,25 +175,11 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
             .filter(|comparison| is_far(comparison))
             .map(move |comparison| label_within_group(results, winner, comparison.other))
     });
-    let far: Vec<String> = far.collect();
+    let far = Vec::from_iter(far.collect::<std::collections::BTreeSet<_>>());
     if !far.is_empty() {
-        text.push_str(&format!(" Far behind: {}.", counted(far)));
+        text.push_str(&format!(" Far behind at some of them: {}.", format::list(&far, NAMES_MAX)));
     }
     text
-}
-
-/// Each distinct name with its number of occurrences, most frequent first: "a at 3 and b at 2".
-fn counted(names: Vec<String>) -> String {
-    let mut counts: Vec<(String, usize)> = Vec::new();
-    for name in names {
-        match counts.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, times)) => *times += 1,
-            None => counts.push((name, 1)),
-        }
-    }
-    counts.order_by_key(|(_, times)| std::cmp::Reverse(*times));
-    let counts: Vec<String> = counts.iter().map(|(name, times)| format!("{name} at {times}")).collect();
-    format::list(&counts, NAMES_MAX)
 }
 
 /// The result of a study without a winner: "6 comparisons: 2 better, 1 worse, 3 inconclusive."

@@ -40,7 +40,7 @@ pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> Strin
 
 /// Builds a prominent warning about the checks that still fail with the top-ranked change, or with the unchanged
 /// scenario if no change helps.
-fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
+pub(super) fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     let best = recommendation.outcomes.first();
     let outcome = recommendation.outcome();
     let conditions = outcome.conditions.iter().filter(|condition| condition.verdict != Verdict::Pass);
@@ -84,7 +84,7 @@ fn are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
 }
 
-fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
+pub(super) fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
     let sentences = reports::describe_worst_incident(&recommendation.baseline);
     let sentence = match recommendation.advice.standing {
         _ if !sentences.is_empty() => return sentences,
@@ -95,7 +95,7 @@ fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
 }
 
 /// Describes whether the top-ranked change meets the SLO and the checks, and which harm remains with it.
-fn achievements(recommendation: &Recommendation) -> Vec<String> {
+pub(super) fn achievements(recommendation: &Recommendation) -> Vec<String> {
     let Some(best) = recommendation.outcomes.first() else { return Vec::new() };
     let mut sentences = Vec::from_iter(
         match (best.meets_slo(), best.meets_checks()) {
@@ -125,7 +125,7 @@ fn achievements(recommendation: &Recommendation) -> Vec<String> {
 
 /// Returns the column heading for the goal metric, and whether to show 100% minus its value. An error rate is easier to
 /// read than a success rate.
-fn column(metric: &Metric) -> (String, bool) {
+pub(super) fn column(metric: &Metric) -> (String, bool) {
     let label = metric.label();
     match label.as_str() {
         metric::GOOD_SHARE => ("bad requests".to_owned(), true),
@@ -140,7 +140,7 @@ fn harm_of(metric: &Metric) -> Option<Harm> {
 }
 
 /// Formats a value of the goal metric with its unit, converting a success rate to a failure rate.
-fn goal_value(metric: &Metric, value: f64) -> String {
+pub(super) fn goal_value(metric: &Metric, value: f64) -> String {
     let value = if column(metric).1 { 100.0 - value } else { value };
     let unit = &metric.unit;
     format!("{}{}{unit}", digits(value, value), if unit == "%" { "" } else { " " })
@@ -256,7 +256,7 @@ pub(super) fn explain(reason: &Reason) -> String {
 }
 
 /// How the changes were ranked, and how thoroughly they were tested.
-fn method(Recommendation { advice, was_stopped, .. }: &Recommendation) -> Vec<String> {
+pub(super) fn method(Recommendation { advice, was_stopped, .. }: &Recommendation) -> Vec<String> {
     let (tried, all) = advice.tried;
     if advice.standing == Standing::Well {
         let hint = "To rank them by a metric, use --goal, such as --goal 'min p99'.";
@@ -315,7 +315,7 @@ fn options(set: &[String]) -> String {
     set.iter().map(|set| format!("--set {}", quoted(set))).collect::<Vec<_>>().join(" ")
 }
 
-fn cost(fix: &Mitigation, outcome: &Outcome) -> String {
+pub(super) fn cost(fix: &Mitigation, outcome: &Outcome) -> String {
     let hours = (fix.server_hours.abs() >= 0.0005).then(|| format!("{} replica-hours", signed(fix.server_hours)));
     let extra = outcome.extra_costs.iter().map(|cost| match cost {
         ExtraCost::Cpu => "more CPU".to_owned(),

@@ -2,7 +2,7 @@
 
 use import::layout::targets::Target;
 use planning::review::audit::{Exposure, TestedRemedy, WeakPoint};
-use reports::review::{Entry, Report, Section};
+use reports::review::{Entry, Outcome as Case, Report, Section};
 use sim_core::results::Verdict;
 
 use super::Outcome;
@@ -32,11 +32,13 @@ pub(super) fn report(outcome: &Outcome, commands: &[Option<String>], others: &[T
                 own.effect.as_ref().zip(value).map(|(effect, value)| amount(value, effect.is_share, effect.requests));
             shown.unwrap_or("-".to_owned())
         };
-        let [before, after] =
-            [own.effect.as_ref().map(|own| own.before), own.remedy.as_ref().map(|own| own.after)].map(harm);
-        [name, own.effect.as_ref().map_or("-", |own| own.drill).to_owned(), before, after]
+        let values = [own.effect.as_ref().map(|own| own.before), own.remedy.as_ref().map(|own| own.after)];
+        let [before, after] = values.map(harm);
+        let cells = [name, own.effect.as_ref().map_or("-", |own| own.drill).to_owned(), before, after];
+        (cells, values.map(|value| value.unwrap_or(f64::NAN)))
     };
-    let services = count(outcome.targets.iter().map(|own| own.services.len()).sum(), "service");
+    let names = Vec::from_iter(outcome.targets.iter().flat_map(|own| &own.services));
+    let services = count(names.len(), "service");
     let patched = open.iter().filter(|(own, _)| own.remedy.is_some()).count();
     let (verdict, summary) = match outcome.verdict() {
         Verdict::Fail if audit.stopped_early => (
@@ -50,8 +52,22 @@ pub(super) fn report(outcome: &Outcome, commands: &[Option<String>], others: &[T
         Verdict::Pass => ("no new weak point", format!("all that the drills found in {services} are accepted.")),
         _ => ("inconclusive", format!("no weak point was found in {services}. {}", audit.doubts[0])),
     };
-    let report = Report::new((verdict, &summary), sections, Vec::new()).of_command("audit");
-    report.with_table(HEADINGS, open.iter().map(row).collect())
+    let has_patch = open.iter().any(|(own, _)| own.remedy.as_ref().is_some_and(|remedy| remedy.is_patch));
+    let next = match outcome.verdict() {
+        Verdict::Fail if has_patch => {
+            ("Read the tested patch in the results folder, and apply it:", "git apply remedies.diff")
+        }
+        Verdict::Fail => ("Fix the weak points, or accept them in gameday.ron.", ""),
+        Verdict::Pass => ("Nothing needs a fix. Review each later change with:", "gameday review"),
+        _ => ("Resolve what was not audited, and audit again.", ""),
+    };
+    let cases = match outcome.verdict() {
+        Verdict::Pass => names.iter().map(|name| ((*name).clone(), Case::Passed)).collect(),
+        _ => audit.doubts.iter().map(|doubt| ("not audited".to_owned(), Case::Inconclusive(doubt.clone()))).collect(),
+    };
+    let numbers = vec![("Services", names.len()), ("Weak points", open.len()), ("With a tested remedy", patched)];
+    let report = Report::new((verdict, &summary), sections, cases).of_command("audit");
+    report.with_table(HEADINGS, open.iter().map(row).collect()).with_answer(numbers, next)
 }
 
 fn entry(point: &WeakPoint, command: &Option<String>) -> Entry {

@@ -29,11 +29,11 @@ pub(super) fn write(
         folder.write(&format!("plots/{}.png", plot.name), reports::png(&plot))?;
         folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;
     }
-    let headline = (summary.headline.as_str(), summary.verdict);
+    let answer = summary.answer(capacity, &shell_command::scenario_in_report(&args.file, &args.overrides.all()));
     let command = shell_command::command(std::slice::from_ref(&args.file));
     folder.write(
         "report.html",
-        reports::html::capacity(&capacity.scenario, headline, &summary.sentences(), &curve, &command),
+        reports::html::capacity_with(&capacity.scenario, &answer, &summary.sentences(), &curve, &command),
     )?;
     folder.write(DATA, data)?;
     folder.finish(

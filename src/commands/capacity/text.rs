@@ -4,6 +4,7 @@ use planning::{
     Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status,
     UtilisationBound, WidestUnknown,
 };
+use reports::answer::Answer;
 use reports::terminal::{paragraph, quantity};
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
@@ -15,11 +16,12 @@ use crate::shell_command::quoted;
 const LISTED_MAX: usize = 8;
 /// The width of the labels in the terminal.
 const LABEL: usize = 16;
+const SEE_BELOW: &str = " The answer is inconclusive; see below.";
 
 pub(super) struct CapacitySummary {
     scenario: String,
-    pub(super) headline: String,
-    pub(super) verdict: Verdict,
+    headline: String,
+    verdict: Verdict,
     /// The results, as pairs of label and text.
     facts: Vec<(&'static str, String)>,
     /// The `--set` options that apply the recommended sizes.
@@ -88,7 +90,7 @@ impl CapacitySummary {
             headline += " At today's load, it does not recover from a short overload.";
         }
         if capacity.verdict() == Verdict::Inconclusive {
-            headline += " The answer is inconclusive; see below.";
+            headline += SEE_BELOW;
             if capacity.conditions.is_empty() && !capacity.stopped_early {
                 notes.push(format!("Inconclusive: {}.", doubt(capacity, is_metastable_today)));
             }
@@ -118,6 +120,39 @@ impl CapacitySummary {
         }
         text.extend(self.notes.iter().map(|note| paragraph("", note, width)));
         text
+    }
+
+    /// The first screen of the report. `scenario` is the file and the options in the command of the next step.
+    pub(super) fn answer(&self, capacity: &Capacity, scenario: &str) -> Answer {
+        let mut answer = Answer::of(self.verdict, self.headline.trim_end_matches(SEE_BELOW));
+        let doubt = self.notes.iter().find_map(|note| note.strip_prefix("Inconclusive: "));
+        doubt.iter().for_each(|doubt| answer.reason("Undecided", doubt));
+        let is_key =
+            |label: &str| ["Change", "Root cause", "Fails first", "Bottleneck", "Widest unknown"].contains(&label);
+        self.facts.iter().filter(|(label, _)| is_key(label)).for_each(|(label, text)| answer.reason(label, text));
+        answer.number("Today's load", &rate(capacity.rate), "");
+        capacity.max_rate.iter().for_each(|limit| answer.number("Limit", &rate(*limit), "at today's sizes"));
+        capacity
+            .recovery
+            .iter()
+            .for_each(|own| answer.number("Recovery limit", &rate(own.max_rate), "after an overload"));
+        capacity.sizing.iter().for_each(|sizing| answer.number("Target load", &rate(sizing.rate), ""));
+        let sizing = |load: &str| format!("gameday capacity {scenario} --for {load}");
+        match (&capacity.sizing, self.verdict) {
+            (Some(own), _) if own.is_confirmed && !self.options.is_empty() => {
+                answer.next("Apply these sizes:", &self.options.join(" "))
+            }
+            (_, Verdict::Inconclusive) => answer.next("Resolve what is undecided, and then search again.", ""),
+            (Some(_), Verdict::Pass) => answer.next("Keep today's sizes.", ""),
+            (None, Verdict::Pass) => answer.next("Today's load is safe. To plan for more:", &sizing("2x")),
+            (None, _) if capacity.status == Status::Limited => {
+                answer.next("Find the sizes for today's load:", &sizing("1x"))
+            }
+            _ => {
+                answer.next("More capacity does not help. Look for another fix:", &format!("gameday advise {scenario}"))
+            }
+        }
+        answer
     }
 
     /// The findings, options and notes as sentences, without the headline.

@@ -163,12 +163,17 @@ impl Gate {
 
     /// Returns a headline that names the first regression, or else the first inconclusive result. `None` if there is
     /// neither.
-    pub(super) fn headline(&self) -> Option<String> {
+    fn headline(&self) -> Option<String> {
         [Change::Regression, Change::Inconclusive].into_iter().find_map(|change| {
             let found = self.with(change);
             let more = if found.len() > 1 { format!(" (and {} more)", found.len() - 1) } else { String::new() };
             found.first().map(|first| format!("{}: {first}{more}.", label(change)))
         })
+    }
+
+    /// The first warning, without its label.
+    pub(super) fn warning(&self) -> Option<&str> {
+        self.warnings.first()?.strip_prefix("Warning: ")
     }
 
     /// The warnings, followed by every finding as a sentence.

@@ -1,8 +1,8 @@
 // Labels the failing parts of the map at a constant size, wherever their cards are too small to read or out of view.
 
 /**
- * @typedef {import('./viewport.js').Box} Box
- * @typedef {import('./viewport.js').Viewport} Viewport
+ * @typedef {import('../../../reports/src/html/map/viewport.js').Box} Box
+ * @typedef {import('../../../reports/src/html/map/viewport.js').Viewport} Viewport
  * @typedef {Box & { path: string, name: string, isKey: boolean, role?: string }} Failing A card. `role` is set for a root
  *   cause. `isKey` is false if it only passes on the failures of others.
  */

@@ -19,7 +19,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
-use reports::html::{CHARTS, FONTS};
+use reports::html::{CHARTS, FONTS, MAP};
 use serde_json::Value;
 use tokio::sync::oneshot;
 
@@ -34,16 +34,16 @@ const STYLE: &str = "text/css; charset=utf-8";
 const FILES: [(&str, &str, &[u8]); 15] = [
     ("", "text/html; charset=utf-8", include_bytes!("room.html")),
     ("chart.js", SCRIPT, CHARTS.0.as_bytes()),
-    ("map.js", SCRIPT, include_bytes!("map.js")),
-    ("layout.js", SCRIPT, include_bytes!("layout.js")),
-    ("viewport.js", SCRIPT, include_bytes!("viewport.js")),
+    ("map.js", SCRIPT, MAP.script.as_bytes()),
+    ("layout.js", SCRIPT, MAP.layout.as_bytes()),
+    ("viewport.js", SCRIPT, MAP.viewport.as_bytes()),
     ("pins.js", SCRIPT, include_bytes!("pins.js")),
     ("incidents.js", SCRIPT, include_bytes!("incidents.js")),
     ("controls.js", SCRIPT, include_bytes!("controls.js")),
     ("panels.js", SCRIPT, include_bytes!("panels.js")),
     ("room.js", SCRIPT, include_bytes!("room.js")),
     ("chart.css", STYLE, CHARTS.1.as_bytes()),
-    ("map.css", STYLE, include_bytes!("map.css")),
+    ("map.css", STYLE, MAP.style.as_bytes()),
     ("room.css", STYLE, include_bytes!("room.css")),
     ("regular.ttf", "font/ttf", FONTS[0]),
     ("semi-bold.ttf", "font/ttf", FONTS[1]),

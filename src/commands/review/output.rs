@@ -51,10 +51,38 @@ pub(super) fn report(review: &Review, commands: &[String]) -> Report {
     let (verdict, summary) = headline(review);
     let row = |own: &Finding| {
         let [before, after] = [own.base, own.head].map(|value| amount(value, own.is_share, own.requests));
-        [drill(&own.drill), own.measure.clone(), before, after]
+        ([drill(&own.drill), own.measure.clone(), before, after], [own.base, own.head])
     };
     let rows = review.findings.iter().filter(|own| is_first(review, own));
-    Report::new((verdict, &summary), sections.into(), cases(review)).with_table(HEADINGS, rows.map(row).collect())
+    Report::new((verdict, &summary), sections.into(), cases(review))
+        .with_table(HEADINGS, rows.map(row).collect())
+        .with_answer(numbers(review), next_step(review, commands))
+}
+
+fn numbers(review: &Review) -> Vec<(&'static str, usize)> {
+    let is_worse =
+        |drill: &&DrillName| review.findings.iter().any(|own| own.drill == **drill && own.effect == Effect::Worse);
+    vec![
+        ("Changes", review.changes.len()),
+        ("Changes not modelled", review.changes.iter().filter(|own| !own.is_modelled).count()),
+        ("Drills", review.drills.len()),
+        ("Drills that got worse", review.drills.iter().filter(is_worse).count()),
+    ]
+}
+
+/// A sentence, and a command that may be empty.
+fn next_step<'a>(review: &Review, commands: &'a [String]) -> (&'static str, &'a str) {
+    let worse = review.findings.iter().zip(commands).find(|(own, _)| own.effect == Effect::Worse);
+    match (review.verdict, worse) {
+        (Verdict::Regression, Some((_, command))) => {
+            ("Revert the change, or accept it in gameday.ron. To see the harm:", command)
+        }
+        (Verdict::Regression, None) => ("Correct the error before you merge the change.", ""),
+        (Verdict::Inconclusive, _) => {
+            ("Check what is undecided by hand, and accept it in gameday.ron if it is safe.", "")
+        }
+        _ => ("The change can be merged.", ""),
+    }
 }
 
 /// Whether no earlier finding has the same drill and metric.

@@ -17,7 +17,7 @@ use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
 use crate::results_folder::Folder;
 use crate::stored_results::data_files::{self, DataFile};
-use crate::{interrupt, stored_results, study};
+use crate::{interrupt, shell_command, stored_results, study};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
@@ -108,7 +108,9 @@ fn data_files(loaded: &Loaded, run: &Run, records: &[RunRecord]) -> Files {
 /// `resolved` is the scenario with its defaults filled in.
 fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str) -> (Files, usize) {
     let charts = RunCharts::of(&run.results);
-    let page = || reports::html::report_with(&run.results, &charts, &loaded.text, resolved, &super::command(args));
+    let scenario = shell_command::scenario_in_report(&args.file, &args.overrides.all());
+    let page =
+        || reports::html::run(&run.results, &charts, (&loaded.text, resolved), (&super::command(args), &scenario));
     let image =
         |plot: &Plot| (interrupt::waited() < GRACE).then(|| (format!("plots/{}.png", plot.name), reports::png(plot)));
     let (mut files, page): (Files, _) = rayon::join(|| charts.plots().par_iter().filter_map(image).collect(), page);

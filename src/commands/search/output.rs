@@ -22,7 +22,8 @@ const NAMES_MAX: usize = 30;
 #[derive(Default)]
 pub(super) struct FindingAnalysis {
     why: Vec<String>,
-    timeline: Vec<(String, String)>,
+    pub(super) timeline: Vec<(String, String)>,
+    pub(super) results: Option<Results>,
     trace: CounterexampleTrace,
 }
 
@@ -34,7 +35,7 @@ fn listed(schedule: &[ScheduledFault]) -> String {
     schedule.iter().map(|fault| format!("  {}\n", fault.written())).collect()
 }
 
-fn format_measured(measured: &Measured) -> String {
+pub(super) fn format_measured(measured: &Measured) -> String {
     match measured.is_unrecovered() {
         true => format!("no recovery in {}", SimDuration::from_secs(measured.value as u64)),
         false => quantity(measured.value, &measured.unit),
@@ -73,7 +74,12 @@ impl FindingAnalysis {
             move_to_front(&mut run.results, index);
         }
         let trace = search::trace_counterexample(subject, finding, stop).unwrap_or_default();
-        Some(FindingAnalysis { why: why(&run.results), timeline: timeline(&run.results), trace })
+        Some(FindingAnalysis {
+            why: why(&run.results),
+            timeline: timeline(&run.results),
+            results: Some(run.results),
+            trace,
+        })
     }
 
     pub(super) fn text(&self, width: usize) -> String {
@@ -111,6 +117,13 @@ pub(super) struct SearchReport<'a> {
 
 impl SearchReport<'_> {
     pub(super) fn text(&self, width: usize) -> String {
+        let is_tested = self.outcome.finding.is_some() || !self.outcome.tried.is_empty();
+        let remarks = if is_tested { self.remarks() } else { Vec::new() };
+        self.describe_outcome(width) + &String::from_iter(remarks.iter().map(|text| paragraph(text, "", width)))
+    }
+
+    /// Describes the violated goals and their faults, or how close the search came.
+    pub(super) fn describe_outcome(&self, width: usize) -> String {
         let wrap = |text: String| paragraph(&text, "", width);
         let mut text = self.baseline(&wrap);
         for Missed { goal, calm, eased } in &self.outcome.missed {
@@ -125,12 +138,11 @@ impl SearchReport<'_> {
             ));
             text.push('\n');
         }
-        text += &match &self.outcome.finding {
+        text + &match &self.outcome.finding {
             Some(finding) => describe_violation(finding, &wrap) + "\n" + &self.analysis.text(width),
-            None if self.outcome.tried.is_empty() => return text + &wrap(self.untried().to_owned()),
+            None if self.outcome.tried.is_empty() => wrap(self.untried().to_owned()),
             None => self.describe_no_violation(&wrap) + "\n",
-        };
-        text + &self.remarks().into_iter().map(wrap).collect::<String>()
+        }
     }
 
     /// Whether any fault had an effect.
@@ -151,7 +163,7 @@ impl SearchReport<'_> {
         }
     }
 
-    fn untried(&self) -> &'static str {
+    pub(super) fn untried(&self) -> &'static str {
         match (self.subject.goals.is_empty(), self.outcome.unjudged) {
             (true, _) => "No faults were tested, because every goal is already violated without them.",
             (_, 0) if self.outcome.runs < 2 => {
@@ -214,7 +226,7 @@ impl SearchReport<'_> {
     }
 
     /// Describes which fault schedules the search tested, and what it left untested.
-    fn remarks(&self) -> Vec<String> {
+    pub(super) fn remarks(&self) -> Vec<String> {
         let (subject, Outcome { tried, runs, .. }) = (self.subject, self.outcome);
         let scenario = &subject.given.scenario;
         let sizes: Vec<String> =

@@ -23,6 +23,7 @@ mod objectives;
 mod plan;
 mod prepare;
 mod quantity;
+mod replica_counts;
 mod sobol;
 mod stored_mean_comparison;
 mod study_assessment;
@@ -45,6 +46,8 @@ pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::{Prepared, Study};
+#[doc(hidden)]
+pub use replica_counts::with_replicas;
 pub use stored_mean_comparison::Summary;
 #[doc(hidden)]
 pub use study_assessment::{Answer, StudyAssessment};

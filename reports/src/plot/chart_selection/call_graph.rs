@@ -1,6 +1,6 @@
 //! Builds the call graph chart from the `call_graph` and `component_uses` tables and each node's metrics.
 //!
-//! A component is drawn if it calls a service or is in an incident. [`collapse`] reduces a large graph.
+//! [`collapse`] reduces a large graph.
 
 mod collapse;
 
@@ -75,10 +75,8 @@ impl<'a> Chooser<'a> {
             let to = index(("service", callee));
             edges.push(GraphEdge { from, to, rate: rate.parse().ok(), failed: failed.parse().ok(), is_marked: false });
         }
-        let callers: BTreeSet<Subject<'_>> = calls.iter().map(|&[kind, caller, ..]| (kind, caller)).collect();
         for [service, component] in self.results.entries("component_uses", ["service", "component"]) {
-            let is_caller = callers.contains(&("component", component));
-            if !calls.is_empty() && (is_caller || self.ranking.role(("component", component)).is_some()) {
+            if !calls.is_empty() {
                 let from = index(("service", service));
                 let to = index(("component", component));
                 edges.push(GraphEdge { from, to, ..GraphEdge::default() });

@@ -99,8 +99,9 @@ impl Chooser<'_> {
         } else {
             String::new()
         };
-        let notes =
-            ["bands: 95% confidence interval", if others { AVERAGED } else { "" }, &self.omitted(&[metric]), &cut];
+        let intervals =
+            if is_numeric(factor) { "bands: 95% confidence interval" } else { "error bars: 95% confidence interval" };
+        let notes = [intervals, if others { AVERAGED } else { "" }, &self.omitted(&[metric]), &cut];
         Some(
             Chart::Lines(LineChart {
                 caption: self.caption(&name, title, &notes),
@@ -132,7 +133,8 @@ impl Chooser<'_> {
         }
         let describe = |(factor, level): (usize, usize)| setting(&self.results.factors[factor], level);
         let label = at.map_or_else(|| "mean".to_owned(), describe);
-        Line { subject: None, label, color, style: LineStyle::Dotted, points, bands: vec![Band { points: band }] }
+        let style = if is_numeric(factor) { LineStyle::Dotted } else { LineStyle::Points };
+        Line { subject: None, label, color, style, points, bands: vec![Band { points: band }] }
     }
 
     /// A heat map of a metric over two parameters, with the best feasible cells outlined.

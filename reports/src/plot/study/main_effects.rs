@@ -10,7 +10,7 @@ use sim_core::results::possible;
 
 use super::{Chooser, TICKS, blank, fitting, is_numeric, parameter_axis, setting, titled, with_unit};
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterChart};
-use crate::plot::style::BLUE;
+use crate::plot::style::{AXIS, BLUE};
 use crate::{format, study_text};
 
 /// The maximum number of rows in a main effects chart, which has one row per value of each parameter.
@@ -127,6 +127,7 @@ impl Chooser<'_> {
                 x: (by.levels[point.levels[factor]].magnitude.unwrap_or(f64::NAN), 0.0),
                 y: (estimate.mean, estimate.half_width.unwrap_or(0.0)),
                 is_highlighted: best.contains(&at),
+                color: if best.contains(&at) { BLUE } else { AXIS },
             }
         };
         let points = results.points.iter().enumerate().filter(|(at, _)| self.placeholder(metric, &[*at]).is_none());

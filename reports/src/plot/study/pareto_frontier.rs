@@ -4,6 +4,7 @@ use sim_core::results::possible;
 
 use super::{Chooser, TICKS, fitting, titled, with_unit};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
+use crate::plot::style::{AXIS, BLUE};
 use crate::{format, study_text};
 
 impl Chooser<'_> {
@@ -31,6 +32,7 @@ impl Chooser<'_> {
                 x: coordinate(x),
                 y: coordinate(y),
                 is_highlighted: results.frontier.contains(&at),
+                color: if results.frontier.contains(&at) { BLUE } else { AXIS },
             }
         };
         let is_measured = |at: usize| [x, y].iter().all(|metric| self.placeholder(*metric, &[at]).is_none());

@@ -10,7 +10,7 @@ use crate::metrics_by_subject::subject_ranking::Subject;
 use crate::plot::chart::GraphEdge;
 
 /// A graph with no more nodes than this is drawn in full.
-const WHOLE_MAX: usize = 16;
+const WHOLE_MAX: usize = 20;
 /// The maximum number of boxes that the diagram uses for call paths. `ABREAST_MAX` is the maximum per layer, which
 /// leaves room for the boxes that summarise all other nodes.
 const PATH_BOXES_MAX: usize = 14;

@@ -3,7 +3,7 @@
 //! It is laid out once for a plan, and a moment only changes attributes. All pods of a service that are in one state are one
 //! path, so a thousand cost hardly more than ten. Left out: nodes.
 
-const GAP = { x: 124, y: 16, edge: 16 };
+const GAP = { x: 84, y: 16, edge: 16 };
 const CHIP = { width: 124, height: 28 };
 /// A service has a bay for each zone, so many side by side; with more zones than the most, one for each region.
 const BAYS_ACROSS = 3;
@@ -63,7 +63,7 @@ function squares(paths, states, { x, y, width }, pitch, every) {
 /// Its `things` are parts, links, regions and zones, each with a `path`, a `kind` and a `name`.
 class SystemMap {
   /// `onSelect` hears of a thing that was pressed, `onWire` of two parts between which a line was dragged.
-  /// `arrange` positions parts and links, as in layout.js.
+  /// Without them the map is a picture, with smaller cards. `arrange` positions parts and links, as in layout.js.
   constructor(element, plan, moment, { onSelect, onWire, arrange }) {
     Object.assign(this, { element, onSelect, onWire, things: new Map(), painters: [] });
     this.zones = plan.regions.flatMap(([region, zones]) => Array.from({ length: zones }, (_, zone) => ({ region, zone })));
@@ -77,7 +77,7 @@ class SystemMap {
     const find = (path) => partsAt(path)[0];
     const pairs = [...moment.links, ...parts.flatMap((part) => (part.steps ?? []).map(({ to }) => ({ from: part.path, to })))];
     const links = [...new Map(pairs.map(({ from, to }) => [`${from}>${to}`, { from: find(from), to: find(to) }]))]
-      .map(([path, ends]) => ({ path, ...ends, kind: 'link', name: `${ends.from.name} to ${ends.to.name}`, via: [] }));
+      .map(([path, ends]) => ({ path, ...ends, kind: 'link', name: `${ends.from.name} to ${ends.to.name}` }));
     const linksTo = grouped(links, (link) => link.to);
     for (const link of links) link.isOnly = linksTo(link.to).length === 1;
     const size = arrange(parts, links, GAP);
@@ -130,11 +130,14 @@ class SystemMap {
 
   sizeOf({ kind, scaled }, pods) {
     if (kind !== 'service') return { width: 148, height: 68 };
+    if (!this.onSelect) return { width: 184, height: pods.length ? 80 : 52 };
     const isLarge = scaled || count(pods) > 90;
     return { width: isLarge ? 300 : 216, height: (isLarge ? 166 : 66) + 34 * Math.ceil(this.bayNames.length / BAYS_ACROSS) };
   }
 
   button(thing, ...children) {
+    this.things.set(thing.path, thing);
+    if (!this.onSelect) return (thing.element = svg('g', { class: thing.kind, 'data-path': thing.path }, ...children));
     thing.element = svg('g', { class: thing.kind, role: 'button', tabindex: 0, 'data-path': thing.path }, ...children);
     thing.element.addEventListener('click', () => this.onSelect(thing, false));
     thing.element.addEventListener('keydown', (event) => {
@@ -142,7 +145,6 @@ class SystemMap {
       event.preventDefault();
       this.onSelect(thing, true);
     });
-    this.things.set(thing.path, thing);
     return thing.element;
   }
 
@@ -188,6 +190,7 @@ class SystemMap {
   part(part) {
     const { kind, path, width } = part;
     const right = width - 12;
+    const hasPods = kind === 'service' && part.height > 60;
     const [load, pods] = [svg('text', { x: 12, y: 40 }), svg('text', { class: 'end', x: right, y: 22 })];
     const verdict = svg('text', kind !== 'service' ? { class: 'verdict', x: 12, y: 57 } : { class: 'verdict end', x: right, y: 40 });
     const name = svg('text', { class: 'name', x: 12, y: 22 }, short(part.name, kind === 'service' ? Math.floor((width - 80) / 9) : 15));
@@ -195,20 +198,23 @@ class SystemMap {
     const lines = part.name.length > letters ? [part.name.slice(0, letters), short(part.name.slice(letters), letters)] : [part.name];
     const [, head, tail] = (part.name.length > letters && part.name.match(new RegExp(`^(.{3,${letters - 1}}[-_. ])(.{1,${letters}})$`))) || [null, ...lines];
     const far = [head, tail].filter(Boolean).map((line, at) => svg('text', { class: 'far-name middle', x: width / 2, y: part.height / 2 + 9 + (tail ? 26 * at - 13 : 0) }, line));
-    const element = this.card(part, ...far, name, load, pods, verdict, ...(kind === 'service' ? this.bays(part) : []), ...(kind === 'component' ? [] : [this.port(part)]));
+    const element = this.card(part, ...far, name, load, pods, verdict, ...(hasPods ? this.bays(part) : []), ...(kind === 'component' || !this.onWire ? [] : [this.port(part)]));
     this.painters.push((moment) => {
       const links = kind === 'workload' ? moment.linksFrom(path) : moment.linksTo(path);
       const met = moment.setbacksAt(path).find((one) => one.share >= 0.01);
       const bad = failing(links);
       const mark = moment.marks.get(path);
       put(load, part.type ?? rate(sum(links, (link) => (kind === 'workload' ? link.rate : link.attempts))));
-      put(pods, kind === 'service' ? serving(moment.podsOf(path)) : '');
-      const observed = causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} ${badLabel(links)}` : undefined);
+      put(pods, hasPods ? serving(moment.podsOf(path)) : '');
+      const down = count(moment.podsOf(path), /d/gi);
+      const dead = down ? `${PLAIN.format(down)} pod${down === 1 ? '' : 's'} down` : undefined;
+      const observed = causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} ${badLabel(links)}` : dead);
       put(verdict, (mark?.isRoot ? mark.text : observed) ?? (mark ? short(mark.text, 19) : bad >= 0 ? 'OK' : ''));
       // A cause is where requests first met a problem, so it outranks the callers that only pass the problem on.
       part.severity = (bad || 0) + (met ? 1 + met.share : 0);
       const told = [load.textContent, verdict.textContent, pods.textContent && `${pods.textContent.replace('/', 'of')} replicas ready`];
-      put(element, { 'data-health': mark ? 'bad' : health(met ? Math.max(bad || 0, met.share) : bad), 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
+      const states = [mark && (mark.health ?? 'bad'), health(met ? Math.max(bad || 0, met.share) : bad), dead && 'doubt'];
+      put(element, { 'data-health': ['bad', 'doubt'].find((state) => states.includes(state)) ?? states[1], 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
     });
     return element;
   }
@@ -263,24 +269,19 @@ class SystemMap {
   }
 
   link(link) {
-    const { from, to } = link;
-    const points = [[from.x + from.width, from.y + from.height / 2], ...link.via, [to.x, to.y + to.height / 2]];
-    const bend = ([x, y], at) => `C${points[at][0] + GAP.x / 2} ${points[at][1]} ${x - GAP.x / 2} ${y} ${x} ${y}`;
-    const d = `M${points[0]}${points.slice(1).map(bend).join('')}`;
-    const [reach, pipe, flow] = ['reach', 'pipe', 'flow'].map((name) => svg('path', { class: name, d }));
-    // Links share the gaps between cards, so the only link to a card has its label just before it.
-    const [a, b] = link.via.length && !link.isOnly ? link.via : points.slice(-2);
-    const label = svg('text', { class: 'middle', x: (a[0] + b[0]) / 2, y: (a[1] + b[1]) / 2 + 4 });
-    const tag = svg('rect', { class: 'tag', x: (a[0] + b[0]) / 2 - 28, y: (a[1] + b[1]) / 2 - 9, width: 56, height: 18, rx: 9 });
+    const [reach, pipe, flow] = ['reach', 'pipe', 'flow'].map((name) => svg('path', { class: name, d: link.route }));
+    const [x, y] = link.label;
+    const label = svg('text', { class: 'middle', x, y: y + 4 });
+    const tag = svg('rect', { class: 'tag', x: x - 28, y: y - 9, width: 56, height: 18, rx: 9 });
     const element = this.button(link, reach, pipe, flow, tag, label);
     this.painters.push(({ linksBetween, peak, overdue }) => {
       const calls = linksBetween(link.path);
       const [load, bad] = [sum(calls, (one) => one.attempts), failing(calls)];
       const isSilent = load > 0 && Number.isNaN(bad) && overdue.length > 0;
-      const width = 2 + Math.round(22 * Math.sqrt(load / peak));
+      const width = 2 + Math.round(13 * Math.sqrt(load / peak));
       put(pipe, { 'stroke-width': width });
       put(flow, { 'stroke-width': load ? 2 + width / 6 : 0 });
-      put(label, calls.length ? rate(load) : 'uses');
+      put(label, calls.length ? (calls[0].isEstimate ? '~' : '') + rate(load) : 'uses');
       put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} ${badLabel(calls)}` : ''}` });
     });
     return element;

@@ -16,7 +16,7 @@ const DETAILED = 0.55;
 const STEP = 1.4;
 /** Pixels: of one arrow key press, and from which a press is a drag instead of a click. */
 const KEY_PAN = 80;
-const DRAG_MIN = 5;
+const PAN_MIN = 5;
 /** @type {Record<string, [number, number] | undefined>} */
 const ARROWS = { ArrowLeft: [1, 0], ArrowRight: [-1, 0], ArrowUp: [0, 1], ArrowDown: [0, -1] };
 
@@ -162,7 +162,7 @@ export class Viewport {
     const [from, to] = [this.pointers.get(event.pointerId), this.pointAt(event)];
     if (!from) return;
     if (!this.frame.hasPointerCapture(event.pointerId)) {
-      if (Math.hypot(to.x - from.x, to.y - from.y) < DRAG_MIN) return;
+      if (Math.hypot(to.x - from.x, to.y - from.y) < PAN_MIN) return;
       // The capture also keeps the release from selecting the card under the pointer.
       this.frame.setPointerCapture(event.pointerId);
     }

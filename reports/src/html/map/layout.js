@@ -1,7 +1,8 @@
 // Places the cards of the map: each in a column to the right of its callers.
 //
 // A large system would be one tall column or one long row, too small to read when it fits the window. Tall columns are
-// therefore split, and long rows continue below, until the map has about the shape of the window.
+// therefore split, and long rows continue below, until the map has about the shape of the window. All rows share one
+// grid of columns, so that a link can pass between columns without ever running behind a card.
 
 /**
  * @typedef {object} Card A workload, service or component. The layout sets `x` and `y`.
@@ -11,21 +12,28 @@
  * @property {number} x
  * @property {number} y
  *
- * @typedef {object} Link The layout adds to `via` the points that lead it past other cards.
+ * @typedef {object} Link The layout sets `route`, which is an SVG path, and the place of the label.
  * @property {Card} from
  * @property {Card} to
- * @property {number[][]} via
+ * @property {boolean} isOnly Whether no other link leads to the same card.
+ * @property {string} route
+ * @property {number[]} label
+ *
+ * @typedef {{ x: number, width: number }} Track The horizontal extent of a column.
  *
  * @typedef {{ width: number, height: number }} Size
  * @typedef {{ x: number, y: number }} Gap The space between columns, and between the cards of a column.
  */
 
 /** At this scale the plain layout is legible, so it is kept. */
-const LEGIBLE = 0.55;
+const LEGIBLE = 0.58;
 /** A layout with more splits must be this much larger on the screen to be preferred. */
 const GAIN = 1.15;
 /** The most links that get a lane of their own below a column. More than these pass between its cards. */
 const DETOURS_MAX = 4;
+/** The space beside the map for links that lead backwards or to another row, and the distance between two of them. */
+const MARGIN = 40;
+const PITCH = 5;
 /** The limits that are tried for the cards in a column, and for the columns in a row. */
 const LIMITS = [Infinity, 48, 32, 24, 18, 14, 11, 8, 6];
 
@@ -88,67 +96,88 @@ function tiers(cards, links) {
 }
 
 /**
- * Positions one row of columns, starting at `top`.
+ * Positions one row of columns, starting at `top`, and routes the links that lead to the right within it.
  * @param {Card[][]} columns
  * @param {Link[]} links
- * @param {Gap} gap
- * @param {number} top
- * @returns {Size}
+ * @param {{ gap: Gap, tracks: Track[], top: number }} grid
+ * @returns {number} The height of the row.
  */
-function placeRow(columns, links, gap, top) {
+function placeRow(columns, links, { gap, tracks, top }) {
   const indexes = new Map(columns.flatMap((column, at) => column.map((card) => [card, at])));
   const passing = columns.map((_, at) => links.filter(({ from, to }) => (indexes.get(from) ?? at) < at && at < (indexes.get(to) ?? at)));
   const detours = passing.map((all) => (all.length > DETOURS_MAX ? [] : all));
   const heights = columns.map((column, at) => column.reduce((sum, card) => sum + card.height + gap.y, 2 * gap.y * detours[at].length));
   const height = Math.max(...heights);
-  let x = 0;
   columns.forEach((column, at) => {
-    const width = Math.max(...column.map((card) => card.width));
     const air = (height - heights[at]) / (column.length + 1);
     let y = top;
     for (const card of column) {
-      Object.assign(card, { x, y: y + air });
+      Object.assign(card, { x: tracks[at].x, y: y + air });
       y = card.y + card.height + gap.y;
     }
-    x += width + gap.x;
   });
-  columns.forEach((column, at) => {
-    const { x } = column[0];
-    const width = Math.max(...column.map((card) => card.width));
-    const gaps = column.map((card) => card.y + card.height + gap.y / 2);
-    passing[at].forEach((link, lane) => {
-      const level = link.to.y + link.to.height / 2;
-      const nearest = gaps.reduce((best, y) => (Math.abs(y - level) < Math.abs(best - level) ? y : best));
-      const y = detours[at].length ? gaps[gaps.length - 1] + (2 * lane + 1.5) * gap.y : nearest;
-      link.via.push([x, y], [x + width, y]);
-    });
-  });
-  return { width: x - gap.x, height };
+  /** @type {(link: Link, at: number) => number} The height at which a link passes a column. */
+  const passage = (link, at) => {
+    const gaps = columns[at].map((card) => card.y + card.height + gap.y / 2);
+    const level = link.to.y + link.to.height / 2;
+    if (detours[at].length) return gaps[gaps.length - 1] + (2 * detours[at].indexOf(link) + 1.5) * gap.y;
+    return gaps.reduce((best, y) => (Math.abs(y - level) < Math.abs(best - level) ? y : best));
+  };
+  for (const link of links) {
+    const [first, last] = [indexes.get(link.from) ?? Infinity, indexes.get(link.to) ?? -1];
+    let y = link.from.y + link.from.height / 2;
+    if (first < last) link.route = `M${link.from.x + link.from.width} ${y}`;
+    for (let at = first + 1; at <= last; at += 1) {
+      const [middle, next] = [tracks[at].x - gap.x / 2, at < last ? passage(link, at) : link.to.y + link.to.height / 2];
+      link.route += `H${tracks[at].x - gap.x}C${middle} ${y} ${middle} ${next} ${tracks[at].x} ${next}`;
+      // Links share the gaps between cards, so the only link to a card has its label just before it.
+      if (at === first + 2 && !link.isOnly) link.label = [tracks[at - 1].x + tracks[at - 1].width / 2, y];
+      else if (at === first + 1 || link.isOnly) link.label = [middle, (y + next) / 2];
+      y = next;
+    }
+  }
+  return height;
 }
 
 /**
- * Positions rows of columns below each other. A link to a later row runs along the gap above that row.
+ * Positions rows of columns below each other. A link that leads backwards or to another row runs between the columns,
+ * and along the gap above the row of its target.
  * @param {Card[][][]} rows
  * @param {Link[]} links
  * @param {Gap} gap
  * @returns {Size}
  */
 function place(rows, links, gap) {
-  for (const link of links) link.via = [];
-  const size = { width: 0, height: -2 * gap.y };
-  /** @type {Set<Card>} */
-  const earlier = new Set();
-  for (const row of rows) {
-    const top = size.height + 2 * gap.y;
-    const { width, height } = placeRow(row, links, gap, top);
-    const cards = new Set(row.flat());
-    for (const link of links.filter(({ from, to }) => earlier.has(from) && cards.has(to))) {
-      link.via = [link.from.x + link.from.width, link.to.x].map((x) => [x, top - 1.5 * gap.y]);
-    }
-    for (const card of cards) earlier.add(card);
-    Object.assign(size, { width: Math.max(size.width, width), height: top + height });
+  const cells = new Map(rows.flatMap((columns, row) => columns.flatMap((cards, column) => cards.map((card) => [card, { row, column }]))));
+  /** @type {(card: Card) => { row: number, column: number }} */
+  const cell = (card) => cells.get(card) ?? { row: 0, column: 0 };
+  const around = links.filter(({ from, to }) => cell(from).row !== cell(to).row || cell(from).column >= cell(to).column);
+  const margin = around.length ? MARGIN : 0;
+  let x = margin;
+  const tracks = Array.from({ length: Math.max(...rows.map((row) => row.length)) }, (_, at) => {
+    const width = Math.max(...rows.flatMap((row) => row[at] ?? []).map((card) => card.width));
+    x += width + gap.x;
+    return { x: x - width - gap.x, width };
+  });
+  let bottom = -gap.y;
+  const tops = rows.map((row) => {
+    const top = bottom + 2 * gap.y;
+    bottom = top + placeRow(row, links, { gap, tracks, top });
+    return top;
+  });
+  // The links of one caller share their way, and those of different callers run side by side.
+  const callers = [...new Set(around.map((link) => link.from))];
+  for (const link of around) {
+    const { from, to } = link;
+    const turn = callers.indexOf(from);
+    const track = tracks[cell(from).column];
+    const aside = PITCH * (2 + (turn % 6));
+    const level = to.y + to.height / 2;
+    const above = tops[cell(to).row] - PITCH * (1 + (turn % 3));
+    link.route = `M${from.x + from.width} ${from.y + from.height / 2}H${track.x + track.width + aside}V${above}H${to.x - aside}V${level}H${to.x}`;
+    link.label = [to.x - 30, level - 12];
   }
-  return size;
+  return { width: x - gap.x + margin, height: bottom };
 }
 
 /**

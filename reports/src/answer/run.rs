@@ -1,0 +1,112 @@
+//! The answer of a run.
+
+use sim_core::condition::has_criteria;
+use sim_core::metric;
+use sim_core::order::Order;
+use sim_core::results::{Check, Results, Verdict};
+
+use super::Answer;
+use crate::summary::{self, incident, requests};
+use crate::verdict::counted_conditions;
+use crate::{check_descriptions, format};
+
+/// The maximum number of checks among the numbers, and of facts about the worst incident.
+const CHECKS_MAX: usize = 2;
+const FACTS_MAX: usize = 3;
+
+/// Answers for `results`. `scenario` names their scenario in a command, with its options.
+pub(crate) fn of_run(results: &Results, scenario: &str) -> Answer {
+    let mut answer = Answer::new(summary::colour(results), &summary::verdict::text(results), &headline(results));
+    reasons(&mut answer, results);
+    numbers(&mut answer, results);
+    let (text, arguments) = next_step(results);
+    let command = arguments.map(|(subcommand, option)| format!("gameday {subcommand} {scenario}{option}"));
+    answer.next(&text, &command.unwrap_or_default());
+    answer
+}
+
+fn is_judged(results: &Results) -> bool {
+    has_criteria(&results.checks, &results.conditions())
+}
+
+/// The check or condition that decides the verdict. Without any, what happened to the requests.
+fn headline(results: &Results) -> String {
+    let verdict = results.verdict();
+    let check = results.checks.iter().find(|check| check.verdict == verdict);
+    let condition = counted_conditions(results).into_iter().find(|own| own.verdict == verdict);
+    let incident = incident::incidents(results).into_iter().next().map(|own| own.impact);
+    match (verdict, check, condition, incident) {
+        (_, _, _, Some(impact)) if !is_judged(results) => format!("Incident: {impact}."),
+        (.., None) if !is_judged(results) => requests::sentence(results),
+        (Verdict::Pass, _, _, incident) => {
+            let passed = match results.checks.len() {
+                0 => "The steady state held".to_owned(),
+                _ => format::capitalised(&check_descriptions::totals(results)),
+            };
+            incident.map_or(format!("{passed}."), |impact| format!("{passed}, but there was an incident: {impact}."))
+        }
+        (_, Some(check), ..) => format!("{}.", check_descriptions::describe(results, check, verdict != Verdict::Fail)),
+        (_, _, Some(condition), _) => format!("{}.", format::capitalised(&condition.message)),
+        _ => requests::sentence(results),
+    }
+}
+
+fn reasons(answer: &mut Answer, results: &Results) {
+    let verdict = results.verdict();
+    if let Some(check) = results.checks.iter().find(|own| own.verdict == verdict && !own.reason.is_empty()) {
+        answer.reason("Reason", &check.reason);
+    }
+    if let Some(worst) = incident::incidents(results).into_iter().next() {
+        let label = if results.troubles.len() > 1 { "Worst incident" } else { "Incident" };
+        answer.reason(label, &format!("{}: {}", worst.period, worst.impact));
+        let trigger = worst.context.into_iter().filter(|(label, _)| ["Trigger", "Preceded by"].contains(label));
+        let mut causes = worst.causes;
+        causes.order_by_key(|(label, _)| *label == "Effect");
+        trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));
+    }
+    summary::first_causes(results).iter().for_each(|text| answer.reason("Cause", text));
+    let warnings = check_descriptions::misses(results).into_iter().chain(summary::caveats(results));
+    for warning in warnings.chain(summary::guesses(results)).take(1) {
+        let (label, text) = warning.split_once(": ").unwrap_or(("Warning", &warning));
+        answer.reason(label, text);
+    }
+}
+
+fn numbers(answer: &mut Answer, results: &Results) {
+    let mut checks: Vec<&Check> = results.checks.iter().filter(|check| check.value.is_some()).collect();
+    checks.order_by_key(|check| (check.verdict == Verdict::Pass, check.verdict != Verdict::Fail));
+    for check in checks.into_iter().take(CHECKS_MAX) {
+        let note = format!("{}: {}", check.verdict.label(), check_descriptions::target(check));
+        answer.number(&check_descriptions::name(check), &check_descriptions::observed(results, check, false), &note);
+    }
+    if let Some(rate) = requests::error_rate(results) {
+        let all = format!("of {}", format::plural(requests::total(results), "request"));
+        answer.number("Error rate", &format::percent(rate), &all);
+    }
+    if let Some(p99) = results.figure("run", "", metric::LATENCY_P99).filter(|p99| p99.value.is_finite()) {
+        answer.number("p99 latency", &format::milliseconds(p99.value), "of successful requests");
+    }
+}
+
+/// A sentence, and the subcommand with any further option.
+fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>) {
+    let step = |text: &str, subcommand, option| (text.to_owned(), Some((subcommand, option)));
+    let conditions = counted_conditions(results);
+    let open = conditions.iter().find(|own| own.verdict == Verdict::Inconclusive && !own.help.is_empty());
+    let is_undecided = |check: &Check| check.verdict == Verdict::Inconclusive && check.value.is_some();
+    let advise = step("Find the change that fixes it:", "advise", "");
+    match (results.verdict(), open) {
+        _ if summary::is_incomplete(results) => step("Run the scenario to its end:", "run", ""),
+        (Verdict::Fail, _) => advise,
+        (Verdict::Inconclusive, Some(condition)) => (format!("{}.", format::capitalised(&condition.help)), None),
+        _ if results.checks.iter().any(is_undecided) => {
+            step("Add replications until the verdict is clear:", "run", " --reps auto")
+        }
+        (Verdict::Inconclusive, _) if is_judged(results) => {
+            ("Give each check something to measure, or remove it from `expect`.".to_owned(), None)
+        }
+        _ if !summary::problems(results).is_empty() => advise,
+        (Verdict::Inconclusive, _) => ("Add an SLO to `expect`, so that the run can pass or fail.".to_owned(), None),
+        _ => step("Nothing needs a fix. Search for faults that the system does not survive:", "search", ""),
+    }
+}

@@ -1,0 +1,117 @@
+//! The System map section: the data from which `map/timeline.js` shows the state of the system at any time of a run.
+//!
+//! The results have rates over time for each service, but only totals for each pair of caller and callee. The script
+//! therefore divides a service's calls and errors between its callers in proportion to those totals.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+use serde_json::{Value, json};
+use sim_core::results::Results;
+
+use super::parts;
+use crate::metrics_by_subject::subject_ranking::{Ranking, Subject};
+use crate::plot::PagePlot;
+use crate::plot::json_data::rounded;
+use crate::pod_states;
+
+/// The maximum number of times in the map, summed over its services and workloads.
+const VALUES_MAX: usize = 12_000;
+/// The maximum number of periods of bad health, and of changes in the pods of one service.
+const PERIODS_MAX: usize = 2_000;
+const POD_CHANGES_MAX: usize = 4_000;
+
+/// The section, with the static `call_graph` for paper and for browsers without scripts.
+pub(super) fn section(results: &Results, call_graph: &PagePlot) -> Markup {
+    html! {
+        (parts::chart(call_graph))
+        @if let Some(data) = data(results) { script type="application/json" id="map-data" { (parts::json(&data)) } }
+    }
+}
+
+fn path((kind, name): Subject<'_>) -> String {
+    format!("{kind}s.{name}")
+}
+
+/// The format is the type `MapData` of `map/timeline.js`.
+fn data(results: &Results) -> Option<Value> {
+    let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
+    let uses = results.entries("component_uses", ["service", "component"]);
+    let ends = calls.iter().flat_map(|&[kind, caller, callee, ..]| [(kind, caller), ("service", callee)]);
+    let ends =
+        ends.chain(uses.iter().flat_map(|&[service, component]| [("service", service), ("component", component)]));
+    let mut seen = BTreeSet::new();
+    let subjects = Vec::from_iter(ends.filter(|subject| seen.insert(*subject)));
+    let number = |text: &str| text.parse().unwrap_or(0.0);
+    let links = calls.iter().map(|&[kind, caller, callee, rate, failed]| {
+        let failed = number(rate) * number(failed) / 100.0;
+        json!({ "from": path((kind, caller)), "to": path(("service", callee)), "rate": rounded(number(rate)), "failed": rounded(failed) })
+    });
+
+    let services = results.series.iter().find(|series| series.name == "calls" && series.kind == "service")?;
+    let times = &services.groups.first()?.t_s;
+    let merged = (times.len() * services.groups.len()).div_ceil(VALUES_MAX).max(1);
+    let column = |(kind, subject): Subject<'_>, name: &str| {
+        let (series, name) = match (kind, name) {
+            ("workload", "calls") => ("traffic", "offered"),
+            ("workload", _) => ("traffic", name),
+            _ => ("calls", name),
+        };
+        let series = results.series.iter().find(|own| own.name == series && own.kind == kind)?;
+        let group = series.groups.iter().find(|group| group.subject == subject)?;
+        let values = &group.values[series.columns.iter().position(|column| column.name == name)?];
+        let mean = |own: &[f64]| rounded(own.iter().filter(|value| value.is_finite()).sum::<f64>() / own.len() as f64);
+        Some(Value::from_iter(values.chunks(merged).map(mean)))
+    };
+    let histories = pod_states::histories(results, "service");
+    let ranking = Ranking::new(results);
+    let part = |&(kind, name): &Subject<'_>| {
+        let history = histories.iter().find(|own| kind == "service" && own.name == name);
+        let every = history.map_or(1, |own| (own.samples.len() * histories.len()).div_ceil(POD_CHANGES_MAX).max(1));
+        let pods = history.map(|own| {
+            let worst = own.samples.chunks(every).filter_map(|own| own.iter().max_by_key(|sample| sample.down()));
+            Value::from_iter(worst.chain(own.samples.last()).map(|sample| json!([sample.t_s, sample.pods])))
+        });
+        let used = uses.iter().filter(|[service, _]| kind == "service" && *service == name);
+        json!({
+            "kind": kind, "name": name, "path": path((kind, name)),
+            "steps": Value::from_iter(used.map(|[_, component]| json!({ "to": path(("component", component)) }))),
+            "calls": column((kind, name), "calls"), "ok": column((kind, name), "ok"),
+            "failed": column((kind, name), "failed"), "pods": pods,
+        })
+    };
+    Some(json!({
+        "times": Value::from_iter(times.chunks(merged).filter_map(<[f64]>::last).copied()),
+        "start": worst_time(results),
+        "parts": Value::from_iter(subjects.iter().map(part)),
+        "links": Value::from_iter(links),
+        "marks": marks(results, &ranking),
+    }))
+}
+
+/// The end of the sampling interval in which the worst incident was at its worst, or else the end of the run.
+fn worst_time(results: &Results) -> f64 {
+    let step = results.series("calls").and_then(|series| series.groups.first()?.t_s.first_chunk::<2>().copied());
+    let worst = results.troubles.first().zip(step).map(|(incident, [first, second])| incident.worst.1 + second - first);
+    worst.filter(|time| time.is_finite()).unwrap_or(results.simulated_seconds)
+}
+
+/// The periods in which a part was degraded or down, followed by those in which it was a root cause.
+fn marks(results: &Results, ranking: &Ranking<'_>) -> Value {
+    let periods = ranking.health().concat();
+    let periods = periods.iter().filter(|[_, _, state, ..]| *state != "up").take(PERIODS_MAX);
+    let health = periods.map(|&[kind, name, state, from, to, _]| {
+        let [from, to] = [from, to].map(|text| text.parse::<f64>().ok());
+        let health = if state == "down" { "bad" } else { "doubt" };
+        json!({ "path": path((kind, name)), "from": from, "to": to, "text": state, "health": health, "isRoot": false })
+    });
+    // The map shows the first replication, which need not be the one whose incidents are described.
+    let incidents = results.troubles.iter().filter(|_| results.troubled == results.replications);
+    let roots = incidents.filter_map(|incident| {
+        let cause = incident.why.chain.last()?;
+        let (subject, role) = ranking.involved().iter().find(|((_, name), role)| *name == cause.at && role.is_root())?;
+        let [from, to] = [incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds)];
+        Some(json!({ "path": path(*subject), "from": from, "to": to, "text": role.label(), "health": "bad", "isRoot": true }))
+    });
+    health.chain(roots).collect()
+}

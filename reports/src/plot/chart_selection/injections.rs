@@ -1,0 +1,105 @@
+//! Builds the chart of injected faults: the victims of each, when it was detected, when it was repaired, and its harm.
+
+use sim_core::order::Order;
+
+use super::{Chooser, FIRST_REPLICATION};
+use crate::format;
+use crate::plot::chart::{Caption, Chart};
+use crate::plot::event_periods::Window;
+use crate::plot::lanes::{Lane, LaneChart, Span};
+use crate::plot::style::{FAULT_BAR, ON_PALE, SKY, VERMILION};
+
+/// The maximum number of injections in the chart.
+const LANES_MAX: usize = 20;
+/// The height of a lane, in pixels.
+const HEIGHT: f64 = 20.0;
+
+/// A row of the table `faults`.
+struct Injection<'a> {
+    fault: &'a str,
+    victims: &'a str,
+    period: (f64, f64),
+    /// The seconds from the start until the fault was detected, and until the system had recovered.
+    detect_s: Option<f64>,
+    recover_s: Option<f64>,
+    /// The percentage of good requests before the fault, and during it.
+    good: [Option<f64>; 2],
+}
+
+impl Injection<'_> {
+    fn lane(&self) -> Lane {
+        let begun = self.period.0;
+        let mut spans = vec![Span::new(self.period, (0.0, 1.0), FAULT_BAR)];
+        let detected = begun + self.detect_s.unwrap_or(0.0);
+        spans.extend(self.detect_s.map(|_| Span::new((begun, detected), (0.2, 0.8), VERMILION)));
+        spans.extend(self.recover_s.map(|after| Span::new((detected, begun + after), (0.2, 0.8), SKY)));
+        let after = |label: &str, seconds: f64| format!("{label} {}", format::measured_duration(seconds));
+        let facts = [
+            Some(self.detect_s.map_or("not detected".to_owned(), |seconds| after("detected", seconds))),
+            self.recover_s.map(|seconds| after("recovered", seconds)),
+            self.good[1].map(|good| format!("{} bad", format::percent(100.0 - good))),
+        ];
+        let name =
+            if self.victims.is_empty() { self.fault.to_owned() } else { format!("{}: {}", self.fault, self.victims) };
+        Lane { name, note: Vec::from_iter(facts.into_iter().flatten()).join(", "), height: HEIGHT, spans }
+    }
+
+    /// The percentage points of good requests that were lost.
+    fn harm(&self) -> f64 {
+        self.good[1].map_or(0.0, |during| self.good[0].unwrap_or(100.0) - during)
+    }
+}
+
+impl Chooser<'_> {
+    /// The chart of the injections, if there are any.
+    pub(super) fn injections(&self) -> Option<Chart> {
+        let columns =
+            ["fault", "hit", "begun_s", "ended_s", "detect_s", "recover_s", "good_before_pct", "good_during_pct"];
+        let mut all = Vec::new();
+        for [fault, victims, numbers @ ..] in self.results.entries("faults", columns) {
+            let [begun, ended, detect_s, recover_s, before, during] = numbers.map(|text| text.parse::<f64>().ok());
+            let period = (begun?, ended.unwrap_or(self.results.simulated_seconds));
+            all.push(Injection { fault, victims, period, detect_s, recover_s, good: [before, during] });
+        }
+        let count = Some(all.len()).filter(|count| *count > 0)?;
+        all.order_by(|a, b| b.harm().total_cmp(&a.harm()));
+        all.truncate(LANES_MAX);
+        all.order_by(|a, b| a.period.0.total_cmp(&b.period.0));
+        let lanes = Vec::from_iter(all.iter().map(Injection::lane));
+        let mut note =
+            "bad: requests that failed or were slow during a fault, or in the minute after a kill".to_owned();
+        if count > LANES_MAX {
+            note += &format!(" · the {LANES_MAX} most harmful of {}", format::plural(count as f64, "injection"));
+        }
+        let description = Vec::from_iter(lanes.iter().map(|lane| format!("{}: {}.", lane.name, lane.note))).join(" ");
+        let legend = vec![("fault", FAULT_BAR), ("from detection to recovery", SKY), ("until detection", VERMILION)];
+        let names = ("injections".to_owned(), "Faults: victims, detection, recovery and harm".to_owned());
+        Some(self.lane_chart(names, &note, lanes, legend, description))
+    }
+
+    /// A lane with the faults, actions and releases, if there are any.
+    pub(super) fn event_lane(&self) -> Option<Lane> {
+        let span =
+            |own: &Window| Span::new((own.from_s, own.to_s), (0.0, 1.0), FAULT_BAR).labelled(own.name.clone(), ON_PALE);
+        let spans = Vec::from_iter(self.windows.iter().filter(|own| own.kind != "alerts").map(span));
+        (!spans.is_empty()).then(|| Lane { name: "events".to_owned(), note: String::new(), height: HEIGHT, spans })
+    }
+
+    /// A lane chart of the whole first replication, with a file name and a title.
+    pub(super) fn lane_chart(
+        &self,
+        (name, title): (String, String),
+        note: &str,
+        lanes: Vec<Lane>,
+        mut legend: Vec<(&'static str, plotters::style::RGBColor)>,
+        description: String,
+    ) -> Chart {
+        if legend.iter().all(|(_, color)| *color != FAULT_BAR) {
+            legend.push(("fault, action or release", FAULT_BAR));
+        }
+        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
+        let caption = Caption::new(name, title, self.subtitle(&[first.to_owned(), note.to_owned()]));
+        let to_s = self.results.simulated_seconds;
+        Chart::Lanes(LaneChart { caption, from_s: 0.0, to_s, lanes, legend, description })
+    }
+}

@@ -1,0 +1,64 @@
+//! What `gameday advise` adds to the report of its study.
+
+use gameday_experiments::study::{Recommendation, Standing};
+use reports::answer::Answer;
+use sim_core::results::Verdict;
+
+use super::text;
+use crate::args::AdviseArgs;
+use crate::shell_command::scenario_in_report;
+use crate::study::Addition;
+
+pub(super) fn addition(recommendation: &Recommendation, args: &AdviseArgs) -> Addition {
+    let parts = [text::shortcomings, text::diagnosis, text::achievements, text::method];
+    Addition {
+        verdicts: Vec::new(),
+        has_checks: false,
+        json: serde_json::json!({}),
+        answer: ("advise", answer(recommendation, args)),
+        sentences: parts.map(|part| part(recommendation)).concat(),
+    }
+}
+
+fn answer(recommendation: &Recommendation, args: &AdviseArgs) -> Answer {
+    let advice = &recommendation.advice;
+    let outcome = recommendation.outcome();
+    let best = advice.cures.first();
+    let name = best.map(|best| &advice.results.points[best.point].label);
+    let (label, headline) = match (name, outcome.verdict) {
+        (Some(name), Verdict::Pass) => ("Fix found", format!("The checks pass with this change: {name}.")),
+        (Some(name), _) if outcome.is_acceptable => {
+            ("Inconclusive", format!("This change helps most, but is not shown to pass: {name}."))
+        }
+        (Some(name), _) => ("Not enough", format!("Even the best change does not pass: {name}.")),
+        (None, _) if advice.standing == Standing::Well => {
+            ("Nothing to fix", "The scenario needs no change.".to_owned())
+        }
+        (None, _) => ("Not fixed", "No safe change was found to help.".to_owned()),
+    };
+    let mut answer = Answer::new(outcome.verdict, label, &headline);
+    text::shortcomings(recommendation).iter().skip(1).take(1).for_each(|own| answer.reason("Not met", own));
+    for sentence in text::diagnosis(recommendation) {
+        let (label, text) = sentence.split_once(": ").unwrap_or(("Baseline", &sentence));
+        if label != "Replications" {
+            answer.reason(label, text);
+        }
+    }
+    let metric = &advice.results.metrics[advice.metric];
+    let value = |point: usize| text::goal_value(metric, advice.results.points[point].estimates[advice.metric].mean);
+    let (measure, _) = text::column(metric);
+    answer.number("Today", &value(0), &measure);
+    if let Some(best) = best {
+        answer.number("With the change", &value(best.point), &measure);
+        answer.number("Cost", &text::cost(best, outcome), "");
+    }
+    match best.filter(|_| outcome.is_acceptable) {
+        Some(best) => {
+            let scenario = scenario_in_report(&args.file, &[args.overrides.all(), best.set.clone()].concat());
+            answer.next("Run the scenario with the change, and then apply it:", &format!("gameday run {scenario}"));
+        }
+        None if advice.standing == Standing::Well => answer.next("To rank changes by a metric, add --goal.", ""),
+        None => answer.next("Add candidates of your own with --vary, or allow more runs with --budget.", ""),
+    }
+    answer
+}

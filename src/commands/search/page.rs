@@ -1,0 +1,95 @@
+//! The HTML report of a fault search.
+
+use reports::answer::Answer;
+use reports::html::SearchPage;
+use search::{Goal, ScheduledFault};
+use sim_core::results::Verdict;
+
+use super::output::{SearchReport, format_measured};
+use crate::args::SearchArgs;
+use crate::shell_command;
+
+/// The width of the description of the outcome, in columns.
+const WIDTH: usize = 140;
+
+pub(super) fn page(report: &SearchReport<'_>, args: &SearchArgs) -> String {
+    let SearchReport { subject, outcome, scope, analysis, .. } = report;
+    let verdict = outcome.verdict(scope);
+    let missed = outcome.missed.iter().map(|own| (own.goal.words(), Verdict::Fail, "violated without faults"));
+    let result = |goal: &Goal| match &outcome.finding {
+        Some(finding) if finding.goal.words() == goal.words() => (goal.words(), Verdict::Fail, "violated"),
+        _ if verdict == Verdict::Pass => (goal.words(), Verdict::Pass, "met"),
+        _ => (goal.words(), Verdict::Inconclusive, "undecided"),
+    };
+    let page = SearchPage {
+        scenario: &subject.given.scenario.name,
+        run: analysis.results.as_ref(),
+        goals: missed.chain(subject.goals.iter().map(result)).collect(),
+        outcome: report.describe_outcome(WIDTH),
+        timeline: &analysis.timeline,
+        remarks: report.remarks(),
+        command: &shell_command::command(std::slice::from_ref(&args.file)),
+    };
+    reports::html::search(&answer(report, args), &page)
+}
+
+fn answer(report: &SearchReport<'_>, args: &SearchArgs) -> Answer {
+    let SearchReport { outcome, scope, analysis, file, .. } = report;
+    let verdict = outcome.verdict(scope);
+    let faults = |schedule: &[ScheduledFault]| Vec::from_iter(schedule.iter().map(ScheduledFault::written)).join(", ");
+    let scenario = shell_command::scenario_in_report(&args.file, &args.overrides.all());
+    let mut answer = match (&outcome.finding, outcome.missed.first()) {
+        (Some(finding), _) => {
+            let mut answer = Answer::of(verdict, &format!("Faults violate a goal: {}.", finding.goal.words()));
+            answer.reason("Faults", &faults(&finding.schedule));
+            let incident = analysis.results.iter().flat_map(reports::describe_worst_incident);
+            for sentence in incident.filter(|own| !own.starts_with("Preceded by")) {
+                sentence.split_once(": ").into_iter().for_each(|(label, text)| answer.reason(label, text));
+            }
+            answer.number("With the faults", &format_measured(&finding.with[0]), "");
+            answer.number("Without them", &format_measured(&finding.without[0]), "");
+            let command = file.as_ref().map(|file| format!("gameday advise {file}")).unwrap_or_default();
+            answer.next("Find a fix for the scenario that is saved in the results folder:", &command);
+            answer
+        }
+        (None, Some(missed)) => {
+            let mut answer =
+                Answer::of(verdict, &format!("A goal is violated without any fault: {}.", missed.goal.words()));
+            answer.number("Without faults", &format_measured(&missed.calm), "");
+            answer.next("Fix that first:", &format!("gameday advise {scenario}"));
+            answer
+        }
+        (None, None) if verdict == Verdict::Pass => {
+            let mut answer = Answer::of(verdict, "No tested fault violates a goal.");
+            answer.next("Nothing needs a fix. More runs (--runs) test rarer combinations of faults.", "");
+            answer
+        }
+        (None, None) => {
+            let is_untried = outcome.tried.is_empty();
+            let headline = if is_untried {
+                report.untried()
+            } else {
+                "No violation was confirmed, but the search is not conclusive."
+            };
+            let mut answer = Answer::of(verdict, headline);
+            scope.gaps.iter().for_each(|gap| answer.reason("Undecided", &gap.describe()));
+            if outcome.doubtful + outcome.unjudged > 0 {
+                let counts =
+                    format!("{} unconfirmed, and {} that could not be evaluated", outcome.doubtful, outcome.unjudged);
+                answer.reason("Open schedules", &counts);
+            }
+            answer.next("Resolve what is undecided, or search again with more runs (--runs, --budget).", "");
+            answer
+        }
+    };
+    if let Some((schedule, goal, measured)) = outcome.closest.as_ref().filter(|_| outcome.finding.is_none()) {
+        answer.reason("Closest to a violation", &format!("{}, for {}", faults(schedule), goal.words()));
+        answer.number("Closest value", &format_measured(measured), "");
+    }
+    answer.number(
+        "Fault schedules",
+        &outcome.tried.values().sum::<u64>().to_string(),
+        &format!("in {} runs", outcome.runs),
+    );
+    answer
+}
