@@ -19,6 +19,7 @@ mod editors;
 mod exports;
 mod fault_search;
 mod file_compatibility;
+mod first_screen;
 mod fuzzing;
 mod importing;
 mod large_studies;

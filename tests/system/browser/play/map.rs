@@ -50,6 +50,7 @@ fn the_map_fits_zooms_and_pans() {
     let left = || card(&browser, "payments").0;
     let fitted = width();
     assert_eq!(outside(&browser, "#map .card, #pins button"), 0);
+    assert_eq!(crate::browser::pages::links_behind_cards(&browser), json!([]));
     assert_eq!(browser.texts("#pins .root"), ["payments-db: root cause"]);
 
     click(&browser, "#zoom-in");

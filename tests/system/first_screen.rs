@@ -1,0 +1,106 @@
+//! Tests what a user reads first: the short summary, the top of each report, and the charts of what happened.
+
+use crate::support::scratch::Scratch;
+
+const SHOP: &str = include_str!("../../scripts/benchmark/shop.ron");
+
+/// One service of 2 replicas that each complete 50 calls per second, with further settings and scenario fields.
+fn api(service: &str, fields: &str) -> String {
+    format!(
+        r#"Scenario(name: "API", duration: "4min", {fields}
+            services: {{ "api": (replicas: 2, cores: 1, {service} endpoints: {{ "get": [Work("20ms")] }}) }},
+            workloads: {{ "users": (to: "api", rate: "40/s", arrivals: Deterministic) }},
+            expect: [(slo: "users", good: "99%", within: "1s")])"#
+    )
+}
+
+/// The text of the first screen of the page `file`, before its charts.
+fn answer(scratch: &Scratch, file: &str) -> String {
+    let page = scratch.read(file);
+    let (_, rest) = page.split_once("<section id=\"answer\"").unwrap();
+    let texts = rest.split("<figure").next().unwrap().split('<').filter_map(|part| Some(part.split_once('>')?.1));
+    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+/// The alternative text of the chart `name` in the report.
+fn described(scratch: &Scratch, name: &str) -> String {
+    assert!(scratch.0.join(format!("out/plots/{name}.png")).exists(), "{name}");
+    let page = scratch.read("out/report.html");
+    let (_, rest) = page.split_once(&format!("id=\"chart-{name}\"")).unwrap();
+    rest.split_once("aria-label=\"").unwrap().1.split('"').next().unwrap().to_owned()
+}
+
+#[test]
+fn the_summary_of_the_shop_fits_on_one_screen_and_verbose_has_the_rest() {
+    let scratch = Scratch::new("first-screen-summary", "shop.ron", SHOP);
+    let fault = r#"faults=[(what: Slow(30.0), target: (service: "search"), when: At("30s"), lasts: "30s")]"#;
+    let run = |option| scratch.run(&["run", "shop.ron", "--no-report", "--duration", "2min", "--set", fault, option]);
+    let [short, full] = ["--quiet", "--verbose"].map(|option| String::from_utf8(run(option).stdout).unwrap());
+    assert!(short.lines().count() <= 35 && short.contains("search (root cause)"), "{short}");
+    assert!(!short.contains("mailer") && full.contains("\nmailer") && full.contains("hit ratio"), "{full}");
+    assert!(["± 0 ", "± 0.00 ", " 0 records", "REGION"].iter().all(|noise| !full.contains(noise)), "{full}");
+}
+
+#[test]
+fn a_run_opens_with_its_verdict_cause_and_next_step() {
+    let scratch = Scratch::new("first-screen-run", "api.ron", &api("", ""));
+    scratch.expect(0, "run api.ron --out out");
+    assert!(answer(&scratch, "out/report.html").starts_with("PASSED (1 of 1 checks) The check passed. Next step."));
+    scratch.expect(99, "run api.ron --out out --set workloads.users.rate=120/s");
+    let text = answer(&scratch, "out/report.html");
+    let parts = [
+        "FAILED (1 of 1 checks) users SLO: ",
+        "api is saturated",
+        "gameday advise api.ron --set workloads.users.rate=120/s",
+    ];
+    assert!(parts.iter().all(|part| text.contains(part)), "{text}");
+}
+
+#[test]
+fn a_sweep_opens_with_its_failed_configuration_and_its_cost() {
+    let scratch = Scratch::new("first-screen-sweep", "api.ron", &api("", ""));
+    scratch.expect(
+        0,
+        "sweep api.ron --set workloads.users.rate=70/s --param services.api.replicas=1,2,3 --reps 2 --out out",
+    );
+    assert!(answer(&scratch, "out/report.html").contains("1 of 3 configurations failed"));
+    assert!(described(&scratch, "verdicts").contains("configuration. replicas=1: FAIL"));
+    assert!(described(&scratch, "cost-and-reliability").contains("replicas=3: 3 replicas, 100%"));
+}
+
+#[test]
+fn a_comparison_that_fails_on_a_metric_does_not_open_with_a_pass() {
+    let scratch = Scratch::new("first-screen-compare", "api.ron", &api("", ""));
+    scratch.write("slow.ron", &api("", "").replace("20ms", "30ms"));
+    let (code, output) =
+        scratch.code_and_output(&["compare", "api.ron", "slow.ron", "--fail-on-regression", "5%", "--out", "out"]);
+    assert_ne!(code, 0, "{output}");
+    assert!(answer(&scratch, "out/report.html").starts_with("Regression latency"));
+}
+
+#[test]
+fn the_autoscaling_chart_has_the_shortfall_and_the_idle_replicas() {
+    let scratch =
+        Scratch::new("first-screen-scaling", "api.ron", &api(r#"autoscaler: Hpa(min: 2, max: 2, cpu: "70%"),"#, ""));
+    scratch.expect(0, "run api.ron --out out");
+    // A load of 40/s is a demand of 0.8 replicas, so 1.2 are idle for four minutes.
+    let text = described(&scratch, "autoscaling-api");
+    assert!(
+        ["shortfall, 0 replica-hours", "idle, 0.079", "about 50.0/s"].iter().all(|part| text.contains(part)),
+        "{text}"
+    );
+}
+
+#[test]
+fn the_charts_of_pods_faults_and_raft_say_what_happened() {
+    let fields = r#"regions: { "eu": (zones: 3) }, nodes: { "all": (count: 3, cpu: "4", memory: "8Gi") },
+        components: { "etcd": Store() }, faults: [(name: "lost", what: LoseZone, when: At("1min"), lasts: "1min")],"#;
+    let scratch =
+        Scratch::new("first-screen-events", "api.ron", &api("", fields).replace("replicas: 2", "replicas: 3"));
+    scratch.code(&["run", "api.ron", "--out", "out"]);
+    let pods = described(&scratch, "pods");
+    assert_eq!(pods.matches("up to 1 down").count(), 3, "one zone, the service and one node: {pods}");
+    assert!(described(&scratch, "injections").contains("lost: node-"));
+    assert!(described(&scratch, "raft-etcd").contains(" members; "));
+    assert!(scratch.read("out/pod_states.csv").contains("60,service,api,,,2,0,0,0,1\n"));
+}
