@@ -1,6 +1,6 @@
 //! The verdict of a study: the assessment of each configuration, and of the ones that the study recommends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_analysis::assessment::Assessment;
 use sim_core::results::Verdict;
@@ -56,6 +56,11 @@ impl StudyAssessment {
         let solved = groups.iter().zip(&choices).filter(|(_, choice)| choice.is_ok());
         let solved: BTreeSet<_> = solved.map(|(group, _)| others(group[0])).collect();
         choices.retain(|choice| choice.err().is_none_or(|first| !solved.contains(&others(first))));
+        // A group of numeric parameters can span several loads, and its lightest load says nothing about the others.
+        for load in loads(results) {
+            let is_solved = !acceptable(plan, &results.points, &load, &|point| points[point].as_ref()).is_empty();
+            choices.extend((!is_solved).then_some(Err(load[load.len() - 1])));
+        }
         StudyAssessment::of_choices(plan, points, results, &choices)
     }
 
@@ -99,6 +104,25 @@ impl StudyAssessment {
             Answer::Recommended(point) if passes(&self.points[point]) => Verdict::Pass,
             _ => Verdict::Inconclusive,
         }
+    }
+}
+
+/// The configurations of each combination of the swept loads and faults. Empty unless the sweep ran its whole grid,
+/// because a sample has no alternatives at the same load.
+fn loads(results: &StudyResults) -> Vec<Vec<usize>> {
+    let grid: f64 = results.factors.iter().map(|factor| factor.levels.len() as f64).product();
+    let mut loads = BTreeMap::<Vec<usize>, Vec<usize>>::new();
+    for (at, point) in results.points.iter().enumerate().filter(|_| results.points.len() as f64 == grid) {
+        let levels = results.factors.iter().zip(&point.levels).filter(|(factor, _)| is_load_or_fault(&factor.path));
+        loads.entry(levels.map(|(_, level)| *level).collect()).or_default().push(at);
+    }
+    loads.into_values().collect()
+}
+
+fn is_load_or_fault(path: &str) -> bool {
+    match path.split('.').collect::<Vec<_>>()[..] {
+        ["workloads", _, "rate" | "users" | "clients", ..] => true,
+        _ => path.starts_with("faults"),
     }
 }
 
