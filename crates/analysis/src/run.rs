@@ -35,8 +35,9 @@ use crate::metrics::{self, Replication};
 use crate::record::RunRecord;
 use crate::report::{self, Report};
 
-/// A run that pauses often reports its progress at the first pause after this many events.
+/// A run that pauses to sample its pods reports its progress after this many events or samples, whichever comes first.
 const EVENTS_PER_REPORT: u64 = 50_000;
+const SAMPLES_PER_REPORT: u32 = 32;
 
 /// Receives the progress of a run. Its method is called from several threads.
 pub trait Progress: Sync {
@@ -399,13 +400,14 @@ fn simulate<O: EventLoop>(
     let warm = is_warm.then(|| work_done(sim.world(), scenario, measured_from));
     if let Some(pods) = pods.as_mut().filter(|_| is_warm) {
         let interval = PodHistory::interval(&layout);
-        let mut reported = sim.events();
+        let (mut reported, mut samples) = (sim.events(), 0);
         let mut time = measured_from;
         while time <= end && O::run(&mut sim, time, stop, &report) {
             pods.sample(&layout, sim.world(), time);
             time = time + interval;
-            if sim.events() >= reported + EVENTS_PER_REPORT {
-                reported = sim.events();
+            samples += 1;
+            if sim.events() >= reported + EVENTS_PER_REPORT || samples == SAMPLES_PER_REPORT {
+                (reported, samples) = (sim.events(), 0);
                 report(&sim);
             }
         }
