@@ -53,7 +53,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(session.stopped(place.as_ref()));
     };
     let verdict = StudyVerdict::new(&tuned.results, assessed);
-    let addition = verdict.addition(&tuned.results, &prepared.plan);
+    let addition = verdict.addition("tune", &tuned.results, &prepared.plan);
     let exit = save_and_print(&tuned.results, (&prepared.plan, addition), place, console, || {
         match args.study.format {
             Format::Json => {

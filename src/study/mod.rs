@@ -196,7 +196,7 @@ pub(crate) fn conclude_sweep(
         })
     };
     let fail_on = if gate.no_fail { FailOn::Nothing } else { FailOn::Failure }.or_strict(gate.fail_on_inconclusive);
-    Ok(match save_and_print(results, (plan, verdict.addition(results, plan)), Some(place), console, print)? {
+    Ok(match save_and_print(results, (plan, verdict.addition("sweep", results, plan)), Some(place), console, print)? {
         Exit::Pass => fail_on.exit(verdict.verdict, Exit::CheckFailed),
         interrupted => interrupted,
     })

@@ -34,8 +34,10 @@ pub(crate) struct StudyFolder {
 pub(crate) struct Addition {
     /// The verdict of each configuration of a sweep. Empty for a comparison.
     pub(crate) verdicts: Vec<Option<Verdict>>,
-    /// Whether the configurations of a sweep have anything to pass or fail.
-    pub(crate) has_checks: bool,
+    /// The verdicts for the charts, in which a missed limit is a failure. Empty if there is nothing to pass or fail.
+    pub(crate) charted: Vec<Option<Verdict>>,
+    /// The configurations whose time series are overlaid. Empty selects them by their rank.
+    pub(crate) overlaid: Vec<usize>,
     /// An object with further keys of `study.json`.
     pub(crate) json: serde_json::Value,
     /// The subcommand that ran the study, and its answer.
@@ -99,7 +101,7 @@ impl StudyFolder {
             return Ok(Err(self));
         }
         let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
-        let Addition { verdicts, has_checks, json, answer, sentences } = addition;
+        let Addition { verdicts, charted, overlaid, json, answer, sentences } = addition;
         let study = format!("{:#}\n", marked(merged(json!(results), json)));
         // Of the processes that share a folder, only the first to finish writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {
@@ -111,12 +113,12 @@ impl StudyFolder {
         if !verdicts.is_empty() {
             self.cells.folder.write("configurations.csv", reports::csv::configurations(results, &verdicts))?;
         }
-        // Without checks, every configuration is inconclusive, which is not worth a chart.
-        let verdicts = if has_checks { &verdicts[..] } else { &[] };
-        let costed = if has_checks { &with_replicas(plan, results, &self.cells) } else { results };
-        let variants = variants(plan, results, &self.cells);
+        let costed = if charted.is_empty() { results } else { &with_replicas(plan, results, &self.cells) };
+        let points = overlaid.iter().map(|at| results.points[*at].clone()).collect();
+        let chosen = if overlaid.is_empty() { results } else { &StudyResults { points, ..results.clone() } };
+        let variants = variants(plan, chosen, &self.cells);
         let plots =
-            [reports::plot::verdict_plots(costed, verdicts), reports::study_plots(results, variants.as_ref())].concat();
+            [reports::plot::verdict_plots(costed, &charted), reports::study_plots(results, variants.as_ref())].concat();
         let image = |plot| (!is_requested()).then(|| reports::png(plot));
         let Some(images) = plots.par_iter().map(image).collect::<Option<Vec<_>>>() else { return Ok(Err(self)) };
         for (plot, image) in plots.iter().zip(images) {
@@ -125,7 +127,7 @@ impl StudyFolder {
         }
         let source = (plan.text.as_str(), plan.command.as_str());
         let page = reports::html::study_with_answer(
-            (results, (costed, verdicts)),
+            (results, (costed, &charted)),
             variants.as_ref(),
             source,
             (answer.0, &answer.1),

@@ -1,12 +1,12 @@
 //! Describes the verdict of a sweep or a tuning search, and the configurations that their assessment rejects.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Answer, Plan, StudyAssessment};
+use gameday_experiments::study::{Answer, Limit, Plan, StudyAssessment};
 use reports::answer::Answer as PageAnswer;
 use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::results::Verdict;
-use sim_core::study::StudyResults;
+use sim_core::study::{Point, StudyResults};
 
 use super::Addition;
 use crate::shell_command;
@@ -85,13 +85,23 @@ impl StudyVerdict {
     }
 
     /// What the verdict adds to the results folder.
-    pub(crate) fn addition(&self, results: &StudyResults, plan: &Plan) -> Addition {
+    pub(crate) fn addition(&self, subcommand: &'static str, results: &StudyResults, plan: &Plan) -> Addition {
         let rejected = self.listed().map(|sentence| format!("Not passing: {sentence}"));
+        let verdicts = Vec::from_iter(self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)));
+        let misses_limit = |point: &Point| {
+            let metric = |limit: &Limit| results.metrics.iter().position(|own| *own == limit.metric);
+            plan.limits.iter().any(|limit| metric(limit).is_some_and(|at| !limit.is_met(&point.estimates[at].samples)))
+        };
+        let charted = verdicts.iter().zip(&results.points);
+        let charted = charted.map(|(verdict, point)| if misses_limit(point) { Some(Verdict::Fail) } else { *verdict });
+        // Without checks and limits, every configuration is inconclusive, which is not worth a chart.
+        let charted = Vec::from_iter(charted.filter(|_| self.has_checks() || !plan.limits.is_empty()));
         Addition {
             json: self.json(),
-            verdicts: self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)).collect(),
-            has_checks: self.has_checks(),
-            answer: ("sweep", self.page_answer(results, plan)),
+            answer: (subcommand, self.page_answer(results, plan, &charted)),
+            verdicts,
+            charted,
+            overlaid: Vec::new(),
             sentences: [self.headline()].into_iter().chain(rejected).collect(),
         }
     }
@@ -101,8 +111,8 @@ impl StudyVerdict {
     }
 
     /// The best configuration is the headline of the report, unless the verdict contradicts it.
-    fn page_answer(&self, results: &StudyResults, plan: &Plan) -> PageAnswer {
-        let count = |verdict| self.assessments.iter().flatten().filter(|own| own.verdict() == verdict).count();
+    fn page_answer(&self, results: &StudyResults, plan: &Plan, verdicts: &[Option<Verdict>]) -> PageAnswer {
+        let count = |verdict| verdicts.iter().filter(|own| **own == Some(verdict)).count();
         let all = self.assessments.len();
         let ranking = reports::study_headline(results);
         let mut answer = match (self.verdict, count(Verdict::Fail)) {
@@ -129,10 +139,10 @@ impl StudyVerdict {
             answer.reason("Ranking", &ranking);
         }
         let labels = [("Fail", Verdict::Fail), ("Inconclusive", Verdict::Inconclusive), ("Pass", Verdict::Pass)];
-        for (label, verdict) in labels.into_iter().filter(|(_, own)| self.has_checks() && count(*own) > 0) {
+        for (label, verdict) in labels.into_iter().filter(|(_, own)| count(*own) > 0) {
             answer.number(label, &count(verdict).to_string(), &format!("of {all} configurations"));
         }
-        let (text, point) = self.next_step(results);
+        let (text, point) = self.next_step(results, plan);
         let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
         let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
         answer.next(text, shell_command::options(&Vec::from_iter(settings)).trim_start());
@@ -140,28 +150,37 @@ impl StudyVerdict {
     }
 
     /// The next step, and the configuration whose options it needs.
-    fn next_step(&self, results: &StudyResults) -> (&'static str, Option<usize>) {
+    fn next_step(&self, results: &StudyResults, plan: &Plan) -> (&'static str, Option<usize>) {
+        // The lightest load or the mildest fault always wins, but nobody can choose it.
+        let mut settings = plan.points.iter().flat_map(|point| &point.levels).flat_map(|level| &level.settings);
+        let varies_test = settings.any(|own| own.starts_with("workloads") || own.starts_with("faults"));
         let needs_replications =
             |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
         match self.answer {
             Answer::GroupUnacceptable(point) => {
-                ("To find a fix, run `gameday advise` on the scenario with:", Some(point))
+                ("To find a fix, run `gameday advise` with the same scenario and:", Some(point))
             }
-            Answer::NearLimit(..) => ("Repeat the sweep with more replications (--reps).", None),
+            Answer::NearLimit(..) => ("Repeat it with more replications (--reps).", None),
             Answer::Recommended(_) if !self.has_checks() => {
                 ("Add an SLO to `expect`, so that each configuration can pass or fail.", None)
             }
             Answer::Recommended(point) if needs_replications(point) => {
-                ("Repeat the sweep with more replications (--reps).", None)
+                ("Repeat it with more replications (--reps).", None)
             }
             Answer::Recommended(point) if self.verdict != Verdict::Pass => {
-                ("To see what is undecided, run `gameday run` on the scenario with:", Some(point))
+                ("To see what is undecided, run `gameday run` with the same scenario and:", Some(point))
             }
-            Answer::Recommended(_) if results.winners.len() != 1 => {
-                ("Apply the choice that the headline names, or keep today's.", None)
+            Answer::Recommended(_) if varies_test || results.winners.len() != 1 => {
+                ("Apply a configuration that passes at the load and with the faults that you expect.", None)
+            }
+            Answer::Recommended(_) if !results.winners[0].rivals.is_empty() => {
+                ("Any of the tied configurations will do, so take the cheapest.", None)
             }
             Answer::Recommended(point) => ("Apply the best configuration:", Some(point)),
-            _ => ("Widen the range of the parameters, or run `gameday advise` to find another fix.", None),
+            _ => (
+                "None of these values helps enough. Run `gameday advise` on the scenario to find the root cause and a fix.",
+                None,
+            ),
         }
     }
 }

@@ -76,7 +76,8 @@ pub fn study_with_answer(
     page.charts(plots, 0);
     page.folded("differences", "Differences", shown(differences(results)));
     page.section("frontier", "Pareto frontier", shown(frontier(results)));
-    let source = html! { (parts::command(command)) (parts::facts(&facts(results))) (parts::file("Study file", file)) };
+    let source =
+        html! { (parts::command(command)) (parts::facts(&facts(results))) (parts::file("file", "Study file", file)) };
     page.section("again", "Reproduce", source);
     page.render()
 }

@@ -1,5 +1,7 @@
 //! States which configuration of a study is best, or which are tied, and how many miss the constraints.
 
+use std::collections::BTreeSet;
+
 use sim_core::study::{Comparison, Point, StudyResults, Verdict, Winner};
 
 use super::{ROUNDING, behind, failure_change, group_label, label_within_group, placeholder_text, runs, value};
@@ -139,7 +141,13 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
         Vec::from_iter(own.map(|(factor, _)| factor.name.as_str())).join(" and ")
     };
     let metric = format::prose_name(&results.metrics[winners[0].metric].name);
-    let groups = format!("{} values of {}", winners.len(), parameters(true));
+    let shared = |point: &Point| {
+        Vec::from_iter(point.levels.iter().zip(&winners[0].shared).map(|(own, shared)| shared.map(|_| *own)))
+    };
+    let mut unsolved = BTreeSet::from_iter(results.points.iter().map(shared));
+    winners.iter().for_each(|winner| _ = unsolved.remove(&winner.shared));
+    let other = if unsolved.is_empty() { "" } else { " other" };
+    let groups = format!("{}{other} values of {}", winners.len(), parameters(true));
     let is_all_tied =
         |(own, winner): (&Vec<String>, &Winner)| own.len() > winner.comparisons.len() + winner.excluded.len();
     let always = Vec::from_iter(best[0].iter().filter(|name| best.iter().all(|own| own.contains(name))).cloned());
@@ -166,6 +174,10 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
             )
         }
     };
+    if !unsolved.is_empty() {
+        let places = Vec::from_iter(unsolved.iter().map(|own| group_label(results, own)));
+        text = format!("No configuration is acceptable at {}. {text}", format::list(&places, NAMES_MAX));
+    }
     // Also name the configurations that are far behind the winner, because a very bad result matters more than a narrow
     // lead.
     let far = winners.iter().flat_map(|winner| {
@@ -175,7 +187,7 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
             .filter(|comparison| is_far(comparison))
             .map(move |comparison| label_within_group(results, winner, comparison.other))
     });
-    let far = Vec::from_iter(far.collect::<std::collections::BTreeSet<_>>());
+    let far = Vec::from_iter(far.collect::<BTreeSet<_>>());
     if !far.is_empty() {
         text.push_str(&format!(" Far behind at some of them: {}.", format::list(&far, NAMES_MAX)));
     }

@@ -89,6 +89,12 @@ impl Limit {
         let beyond = if self.below { value - self.value } else { self.value - value };
         beyond / self.value.abs().max(f64::MIN_POSITIVE)
     }
+
+    /// Whether replications with these `values` meet the constraint.
+    #[doc(hidden)]
+    pub fn is_met(&self, values: &[f64]) -> bool {
+        self.excess_over(values) <= 0.0
+    }
 }
 
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! Builds the charts that open a sweep: the verdict of each configuration, and its cost against its reliability.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::Verdict;
 
-use super::{Chooser, TICKS, fitting, misses_constraint, setting, titled};
+use super::{Chooser, TICKS, fitting, setting, titled};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
 use crate::plot::style::{GREEN, ORANGE, VERMILION};
 use crate::plot::verdict_grid::{GridCell, GridChart};
@@ -19,19 +21,19 @@ const LABELLED_MAX: usize = 12;
 const COSTS: [&str; 5] = [metric::COST, metric::REPLICA_HOURS, "replicas", metric::REPLICAS_MEAN, metric::NODE_HOURS];
 
 impl Chooser<'_> {
-    /// The verdict of a configuration and its label. Missing a constraint of the study is a failure too.
+    /// The verdict of a configuration and its label.
     fn verdict_of(&self, point: usize) -> (Verdict, &'static str) {
         match self.verdicts.get(point).copied().flatten() {
             Some(Verdict::Fail) => (Verdict::Fail, "FAIL"),
-            Some(Verdict::Inconclusive) => (Verdict::Inconclusive, "inconclusive"),
-            _ if misses_constraint(self.results, point) => (Verdict::Fail, "misses a limit"),
-            Some(Verdict::Pass) => (Verdict::Pass, "pass"),
+            Some(verdict) => (verdict, verdict.label()),
             None => (Verdict::Inconclusive, "not checked"),
         }
     }
 
-    fn is_chosen(&self, point: usize) -> bool {
-        self.results.winners.iter().any(|winner| study_text::leaders(self.results, winner) == [point])
+    /// The configurations that are the best of their group, without a tie.
+    fn chosen(&self) -> BTreeSet<usize> {
+        let leaders = self.results.winners.iter().map(|winner| study_text::leaders(self.results, winner));
+        leaders.filter(|own| own.len() == 1).flatten().collect()
     }
 
     /// The index of the run's rate of good requests, or else of successful ones.
@@ -44,6 +46,7 @@ impl Chooser<'_> {
     pub(super) fn verdict_grid(&self) -> Option<Chart> {
         let results = self.results;
         self.verdicts.iter().flatten().next()?;
+        let chosen = self.chosen();
         let varied = Vec::from_iter((0..results.factors.len()).filter(|at| results.factors[*at].levels.len() > 1));
         let narrow = varied.iter().copied().filter(|at| results.factors[*at].levels.len() <= COLUMNS_MAX);
         // Names fit beside a row better than above a column.
@@ -53,7 +56,7 @@ impl Chooser<'_> {
             (0..results.factors[at].levels.len()).map(|level| setting(&results.factors[at], level)).collect()
         });
         let mut rows: Vec<(String, Vec<Option<GridCell>>)> = Vec::new();
-        let mut places = std::collections::BTreeMap::new();
+        let mut places = BTreeMap::new();
         for (at, point) in results.points.iter().enumerate() {
             let shared = point.levels.iter().enumerate().map(|(own, level)| (Some(own) != across).then_some(*level));
             let name = match across {
@@ -64,7 +67,7 @@ impl Chooser<'_> {
             if row == rows.len() {
                 rows.push((name, vec![None; columns.len()]));
             }
-            rows[row].1[across.map_or(0, |own| point.levels[own])] = Some(self.cell(at));
+            rows[row].1[across.map_or(0, |own| point.levels[own])] = Some(self.cell(at, chosen.contains(&at)));
         }
         let mut notes = Vec::from_iter(
             self.reliability().map(|at| format!("percentages: {}", format::prose_name(&results.metrics[at].label()))),
@@ -77,26 +80,22 @@ impl Chooser<'_> {
             });
             rows.truncate(ROWS_MAX);
         }
-        notes.extend((0..results.points.len()).any(|at| self.is_chosen(at)).then(|| "outlined: the best".to_owned()));
+        notes.extend((!chosen.is_empty()).then(|| "outlined: the best".to_owned()));
         let caption = self.caption("verdicts", "Verdict of each configuration".to_owned(), &[&notes.join(" · ")]);
         Some(Chart::Grid(GridChart { caption, columns, rows }))
     }
 
-    fn cell(&self, point: usize) -> GridCell {
+    fn cell(&self, point: usize, is_chosen: bool) -> GridCell {
         let (verdict, label) = self.verdict_of(point);
         let value = self.reliability().map(|at| format::percent(self.results.points[point].estimates[at].mean));
-        GridCell {
-            verdict,
-            label: label.to_owned(),
-            value: value.unwrap_or_default(),
-            is_chosen: self.is_chosen(point),
-        }
+        GridCell { verdict, label: label.to_owned(), value: value.unwrap_or_default(), is_chosen }
     }
 
     /// The cost of each configuration against its rate of good requests, if both were measured and the cost varies.
     pub(super) fn cost_and_reliability(&self) -> Option<Chart> {
         let results = self.results;
         self.verdicts.iter().flatten().next()?;
+        let chosen = self.chosen();
         let mean = |point: usize, metric: usize| results.points[point].estimates[metric].mean;
         let costs =
             Vec::from_iter(COSTS.iter().filter_map(|name| results.metrics.iter().position(|own| own.name == *name)));
@@ -105,7 +104,7 @@ impl Chooser<'_> {
         let mut points =
             Vec::from_iter((0..results.points.len()).filter(|at| (mean(*at, x) + mean(*at, y)).is_finite()));
         // Labels are placed in this order, for as long as there is room.
-        points.order_by_key(|at| (!self.is_chosen(*at), self.verdict_of(*at).0 != Verdict::Fail));
+        points.order_by_key(|at| (!chosen.contains(at), self.verdict_of(*at).0 != Verdict::Fail));
         let mark = |&at: &usize| {
             let (verdict, _) = self.verdict_of(at);
             let color = match verdict {
@@ -113,15 +112,19 @@ impl Chooser<'_> {
                 Verdict::Inconclusive => ORANGE,
                 Verdict::Pass => GREEN,
             };
-            let is_highlighted = points.len() <= LABELLED_MAX || verdict == Verdict::Fail || self.is_chosen(at);
+            let is_highlighted = points.len() <= LABELLED_MAX || verdict == Verdict::Fail || chosen.contains(&at);
             let label = study_text::point_label(results, at);
             Mark { label, x: (mean(at, x), 0.0), y: (mean(at, y), 0.0), is_highlighted, color }
         };
         let measure = |metric: usize| {
             let definition = &results.metrics[metric];
-            let axis = fitting(points.iter().map(|at| mean(*at, metric)), TICKS)?;
+            let mut axis = fitting(points.iter().map(|at| mean(*at, metric)), TICKS)?;
+            axis.ticks.retain(|tick| definition.unit != "%" || tick.at <= 100.0);
             let scale = if axis.logarithmic { ", log scale" } else { "" };
-            let label = format!("{} ({}{scale})", titled(definition), definition.unit);
+            let label = match definition.name.as_str() {
+                "replicas" => format!("Total {}{scale}", definition.unit),
+                _ => format!("{} ({}{scale})", titled(definition), definition.unit),
+            };
             Some(Measure { label, unit: definition.unit.clone(), axis })
         };
         let colors = "red: fails · amber: inconclusive · green: passes";
