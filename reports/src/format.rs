@@ -371,7 +371,7 @@ mod tests {
     fn precision_follows_the_margin_of_error() {
         let shown = [(212.34, 4.0), (212.34, 0.31), (1234.0, 400.0), (0.5, 0.0), (99.5, 120.0)];
         let shown = shown.map(|(value, margin)| with_margin(value, Some((value - margin, value + margin)), "ms"));
-        assert_eq!(shown.join(" | "), "212.3 ± 4.0 ms | 212.34 ± 0.31 ms | 1.23 ± 0.40 s | 500 ± 0 µs | 100 ± 120 ms");
+        assert_eq!(shown.join(" | "), "212.3 ± 4.0 ms | 212.34 ± 0.31 ms | 1.23 ± 0.40 s | 500 µs | 100 ± 120 ms");
         let uneven = [(121.0, 0.0, 340.0, "ms"), (99.9, 99.74, 100.0, "%"), (1e-7, -75.1, 75.1, "ms")];
         let uneven = uneven.map(|(value, low, high, unit)| with_margin(value, Some((low, high)), unit));
         assert_eq!(uneven.join(" | "), "121 (0 to 340) ms | 99.90% (99.74 to 100%) | 0 ± 75 ms");

@@ -24,7 +24,7 @@ pub struct Report {
     pub(crate) table: Vec<[String; 4]>,
     pub(crate) sections: Vec<Section>,
     pub(crate) cases: Vec<(String, Outcome)>,
-    /// The values of the last two columns of each row of the table. NaN stands for a missing one.
+    /// The last two columns of each row of the table, as fractions from 0 to 1. NaN stands for a missing one.
     pub(crate) harm: Vec<[f64; 2]>,
     /// The labelled counts on the first screen of the page, and its next step with a command.
     pub(crate) numbers: Vec<(&'static str, usize)>,
@@ -164,7 +164,7 @@ impl Report {
         Report { command, ..self }
     }
 
-    /// Adds a table whose last two columns are the harm before and after. Each row has its cells and those two values.
+    /// Adds a table whose last two columns are the harm before and after. Each row has its cells and those two as fractions.
     /// Without `rows`, there is no table.
     #[doc(hidden)]
     #[must_use]

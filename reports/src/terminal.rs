@@ -183,12 +183,12 @@ mod tests {
         partners & friends    200,000  0.230%  22.00 ± 0.66 ms   68.2 ± 2.0 ms  116.6 ± 3.5 ms  462 ± 14 ms  timeout (372)
           other errors: queue-full (88)
 
-        SERVICE     requests   errors      p50      p95      p99   p99.9    CPU  workers busy  main error
-        shop       2,053,411    1.52%  39.0 ms   121 ms   207 ms  819 ms  30.6%         61.2%  timeout (25,272)
+        SERVICE     requests   errors              p50              p95              p99           p99.9  CPU  main error
+        shop       2,053,411    1.52%    39.0 ± 1.2 ms   120.9 ± 3.6 ms   206.7 ± 6.2 ms     819 ± 25 ms  31%  timeout (25,272)
           other errors: queue-full (5,928)
-        payments   6,673,586   0.144%  12.0 ms  37.2 ms  63.6 ms  252 ms  11.0%         22.0%  timeout (7,776)
+        payments   6,673,586   0.144%  12.00 ± 0.36 ms    37.2 ± 1.1 ms    63.6 ± 1.9 ms  252.0 ± 7.6 ms  11%  timeout (7,776)
           other errors: queue-full (1,824)
-        stock     15,702,555  0.0260%  5.10 ms  15.8 ms  27.0 ms  107 ms  39.5%         78.9%  timeout (3,304)
+        stock     15,702,555  0.0260%   5.10 ± 0.15 ms  15.81 ± 0.47 ms  27.03 ± 0.81 ms  107.1 ± 3.2 ms  39%  timeout (3,304)
           other errors: queue-full (776)
 
         offered        ████████████▇▇▇▇▇▇▇▇▇▇▇▇▆▇▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▇▆▇▇▇▇▇▇▇▇▇▇▇▇█████████████  max 1,449 req/s

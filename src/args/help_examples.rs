@@ -4,8 +4,7 @@ pub(super) const GAMEDAY: &str = "\
 Examples:
   gameday run black-friday --open
   gameday audit .
-  gameday new --out shop.ron
-  gameday help run";
+  gameday new --out shop.ron";
 
 pub(super) const RUN: &str = "\
 Examples:

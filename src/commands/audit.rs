@@ -214,7 +214,8 @@ fn publish(
         findings[index].effect.as_ref().map(|_| format!("gameday run {}", quoted_path(&place.join(file(index)))))
     };
     let commands = Vec::from_iter((0..findings.len()).map(command));
-    let report = output::report(&outcome, &commands, &selection.others);
+    let apply = format!("git apply {}", quoted_path(&place.join("remedies.diff")));
+    let report = output::report(&outcome, (&commands, &apply), &selection.others);
     let mut data = marked(json!(outcome));
     data["verdict"] = json!(outcome.verdict().label());
     commands.iter().enumerate().for_each(|(index, command)| data["findings"][index]["command"] = json!(command));

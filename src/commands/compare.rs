@@ -193,7 +193,8 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
     let addition = Addition {
         verdicts: Vec::new(),
-        has_checks: false,
+        charted: Vec::new(),
+        overlaid: Vec::new(),
         json: gate_json(args, &results, &gate),
         answer: (
             "compare",

@@ -125,6 +125,7 @@ fn publish(
     print(&report, &data, args.format, console)?;
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
+    let page = folder.place().join("report.html");
     if args.shard.is_none() || !folder.has_already(DATA, &data) {
         for (index, finding) in review.findings.iter().enumerate() {
             let sides = scenarios.map_or([None; 2], |own| [Some(&own.base), Some(&own.head)]);
@@ -144,6 +145,7 @@ fn publish(
             json!({ "gameday": env!("CARGO_PKG_VERSION"), "review": true, "interrupted": review.stopped_early }),
         )?;
     }
+    console.report(&page);
     let junit = args.junit.as_deref().map(|path| (path, report.junit(args.fail_on_inconclusive)));
     ci::write_files(junit, args.github_summary.as_deref().map(|path| (path, markdown)))
 }

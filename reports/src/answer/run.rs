@@ -1,6 +1,7 @@
 //! The answer of a run.
 
-use sim_core::condition::has_criteria;
+use sim_core::condition::{ConditionKind, has_criteria};
+use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Check, Results, Verdict};
@@ -12,7 +13,7 @@ use crate::{check_descriptions, format};
 
 /// The maximum number of checks among the numbers, and of facts about the worst incident.
 const CHECKS_MAX: usize = 2;
-const FACTS_MAX: usize = 3;
+const FACTS_MAX: usize = 4;
 
 /// Answers for `results`. `scenario` names their scenario in a command, with its options.
 pub(crate) fn of_run(results: &Results, scenario: &str) -> Answer {
@@ -53,7 +54,11 @@ fn headline(results: &Results) -> String {
 
 fn reasons(answer: &mut Answer, results: &Results) {
     let verdict = results.verdict();
-    if let Some(check) = results.checks.iter().find(|own| own.verdict == verdict && !own.reason.is_empty()) {
+    // An incident says more about a failure than the rule by which the check failed.
+    let is_explained = verdict == Verdict::Fail && !results.troubles.is_empty();
+    if let Some(check) =
+        results.checks.iter().find(|own| !is_explained && own.verdict == verdict && !own.reason.is_empty())
+    {
         answer.reason("Reason", &check.reason);
     }
     if let Some(worst) = incident::incidents(results).into_iter().next() {
@@ -73,6 +78,14 @@ fn reasons(answer: &mut Answer, results: &Results) {
 }
 
 fn numbers(answer: &mut Answer, results: &Results) {
+    if let Some(worst) = results.troubles.first().filter(|worst| worst.harm() != Harm::Requests) {
+        let label = format::capitalised(&worst.harm().label());
+        answer.number(
+            &label,
+            &format::count(worst.size() as f64),
+            &format!("{} in {}", worst.harm().unit(), worst.subject),
+        );
+    }
     let mut checks: Vec<&Check> = results.checks.iter().filter(|check| check.value.is_some()).collect();
     checks.order_by_key(|check| (check.verdict == Verdict::Pass, check.verdict != Verdict::Fail));
     for check in checks.into_iter().take(CHECKS_MAX) {
@@ -98,6 +111,9 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
     match (results.verdict(), open) {
         _ if summary::is_incomplete(results) => step("Run the scenario to its end:", "run", ""),
         (Verdict::Fail, _) => advise,
+        (Verdict::Inconclusive, Some(own)) if own.kind == ConditionKind::NoEffect => {
+            (format!("Correct the timing or the settings of {}: {}.", own.subject, own.help), None)
+        }
         (Verdict::Inconclusive, Some(condition)) => (format!("{}.", format::capitalised(&condition.help)), None),
         _ if results.checks.iter().any(is_undecided) => {
             step("Add replications until the verdict is clear:", "run", " --reps auto")

@@ -28,7 +28,7 @@ pub(super) fn json(data: &Value) -> Markup {
 }
 
 pub(super) fn list(sentences: &[String]) -> Markup {
-    html! { @if !sentences.is_empty() { ul.details { @for sentence in sentences { li { (sentence) } } } } }
+    html! { @if !sentences.is_empty() { ul.details { @for sentence in sentences { li { (code_in(sentence, str::to_owned)) } } } } }
 }
 
 /// A paragraph of secondary text, if there is any.
@@ -51,19 +51,24 @@ pub(super) fn preformatted(text: &str) -> Markup {
 }
 
 /// The collapsed text of a file, if it has any.
-pub(super) fn file(title: &str, text: &str) -> Markup {
+pub(super) fn file(id: &str, title: &str, text: &str) -> Markup {
     let mut kept: String = text.chars().take(FILE_MAX).collect();
     if kept.len() < text.len() {
         kept += "\n… truncated";
     }
-    html! { @if !text.is_empty() { details { summary { (title) } (preformatted(&kept)) } } }
+    html! { @if !text.is_empty() { details id=(id) { summary { (title) } (preformatted(&kept)) } } }
 }
 
-/// A sentence in which `backticks` mark code.
+/// A sentence for a narrow column, in which `backticks` mark code.
 pub(super) fn prose(text: &str) -> Markup {
+    code_in(text, unbroken)
+}
+
+/// `text` with the parts between backticks as code. `plain` converts the other parts.
+fn code_in(text: &str, plain: fn(&str) -> String) -> Markup {
     let is_paired = text.matches('`').count().is_multiple_of(2);
     let parts = text.split(|letter| is_paired && letter == '`').enumerate();
-    html! { @for (at, part) in parts { @if at % 2 == 1 { code { (part) } } @else { (unbroken(part)) } } }
+    html! { @for (at, part) in parts { @if at % 2 == 1 { code { (part) } } @else { (plain(part)) } } }
 }
 
 /// Inserts non-breaking spaces, so that numbers stay on the same line as their units.

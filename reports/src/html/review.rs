@@ -67,7 +67,9 @@ fn harm(report: &Report) -> Option<Chart> {
     let pairs =
         Vec::from_iter(rows.iter().zip(&report.harm).filter(|(_, own)| own[0].is_finite()).map(pair).take(PAIRS_MAX));
     let shown = if rows.len() > pairs.len() { format!("{} of {} · ", pairs.len(), rows.len()) } else { String::new() };
-    let subtitle = format!("{shown}less is better · each pair has its own scale · \"of\" counts the requests of a run");
+    let subtitle = format!(
+        "{shown}bars: the share of requests or runs with harm; for another harm, the larger value is 100% · \"of\" counts the requests of a run"
+    );
     let caption = Caption::new("harm".to_owned(), "Harm in each drill".to_owned(), subtitle);
     (!pairs.is_empty()).then(|| Chart::Pairs(PairChart { caption, sides: [before.clone(), after.clone()], pairs }))
 }

@@ -50,8 +50,8 @@ pub fn run(
     let source = html! {
         (parts::command(command))
         (parts::facts(&facts(results)))
-        (parts::file("Scenario", written))
-        (parts::file("Scenario with defaults filled in", resolved))
+        (parts::file("file", "Scenario", written))
+        (parts::file("resolved", "Scenario with defaults filled in", resolved))
     };
     page.section("again", "Reproduce", source);
     page.render()

@@ -12,11 +12,14 @@ use sim_core::results::Results;
 use super::parts;
 use crate::metrics_by_subject::subject_ranking::{Ranking, Subject};
 use crate::plot::PagePlot;
+use crate::plot::event_periods::windows;
 use crate::plot::json_data::rounded;
 use crate::pod_states;
 
 /// The maximum number of times in the map, summed over its services and workloads.
 const VALUES_MAX: usize = 12_000;
+/// A map with more data than this is left out, so that the page has room for its charts.
+const BYTES_MAX: usize = 600_000;
 /// The maximum number of periods of bad health, and of changes in the pods of one service.
 const PERIODS_MAX: usize = 2_000;
 const POD_CHANGES_MAX: usize = 4_000;
@@ -25,7 +28,11 @@ const POD_CHANGES_MAX: usize = 4_000;
 pub(super) fn section(results: &Results, call_graph: &PagePlot) -> Markup {
     html! {
         (parts::chart(call_graph))
-        @if let Some(data) = data(results) { script type="application/json" id="map-data" { (parts::json(&data)) } }
+        @if let Some(data) = data(results).map(|own| parts::json(&own)).filter(|own| own.0.len() <= BYTES_MAX) {
+            script type="application/json" id="map-data" { (data) }
+        } @else {
+            (parts::note("The system is too large for a map over time. call_graph.csv has all its calls."))
+        }
     }
 }
 
@@ -50,7 +57,7 @@ fn data(results: &Results) -> Option<Value> {
 
     let services = results.series.iter().find(|series| series.name == "calls" && series.kind == "service")?;
     let times = &services.groups.first()?.t_s;
-    let merged = (times.len() * services.groups.len()).div_ceil(VALUES_MAX).max(1);
+    let merged = (times.len() * subjects.len()).div_ceil(VALUES_MAX).max(1);
     let column = |(kind, subject): Subject<'_>, name: &str| {
         let (series, name) = match (kind, name) {
             ("workload", "calls") => ("traffic", "offered"),
@@ -89,11 +96,14 @@ fn data(results: &Results) -> Option<Value> {
     }))
 }
 
-/// The end of the sampling interval in which the worst incident was at its worst, or else the end of the run.
+/// The middle of the worst incident, or of its part during a fault. Without an incident, the end of the run.
 fn worst_time(results: &Results) -> f64 {
-    let step = results.series("calls").and_then(|series| series.groups.first()?.t_s.first_chunk::<2>().copied());
-    let worst = results.troubles.first().zip(step).map(|(incident, [first, second])| incident.worst.1 + second - first);
-    worst.filter(|time| time.is_finite()).unwrap_or(results.simulated_seconds)
+    let Some(incident) = results.troubles.first() else { return results.simulated_seconds };
+    let from = incident.from_s.unwrap_or(0.0);
+    let faults =
+        windows(results).into_iter().filter(|own| own.kind == "faults" && own.from_s <= from && own.to_s > from);
+    let to = faults.map(|own| own.to_s).fold(incident.to_s.unwrap_or(results.simulated_seconds), f64::min);
+    f64::midpoint(from, to)
 }
 
 /// The periods in which a part was degraded or down, followed by those in which it was a root cause.

@@ -71,6 +71,7 @@ fn cluster_section_shows_metrics_and_truncated_logs() {
     let later = |line: &&String| line.contains("shop-") || (line.contains("Desired") && !line.starts_with("0:05"));
     let shown: Vec<&str> = lines.iter().filter(|line| !later(line)).map(String::as_str).collect();
     insta::assert_snapshot!(shown.join("\n").replace('\u{a0}', " "), @"
+    Cluster
     nodes | 10.4 on average · 9.90 ready
     pods | 71 running · 2.50 pending · 0.310 terminating
     CPU | 88.0% requested · 41.2% used

@@ -124,6 +124,8 @@ pub(super) fn charts(results: &Results) -> Chosen {
         Vec::from_iter(chooser.pods().into_iter().chain(chooser.injections())),
     ]
     .concat();
+    let overview = charts.iter().position(|chart| chart.caption().name == "overview");
+    overview.into_iter().for_each(|at| charts[..=at].rotate_right(1));
     let first = charts.len().min(1);
     let lead = chooser.lead(&events).map_or(0, |at| first + at);
     let counts = (charts.len() + events.len(), cut.len(), events.len());

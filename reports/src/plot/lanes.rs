@@ -15,8 +15,10 @@ const GAP: f64 = 5.0;
 /// The minimum width of a period in pixels, so that a short one stays visible.
 const WIDTH_MIN: f64 = 2.0;
 /// The maximum widths of the names and of the notes, as fractions of the chart's width.
-const NAMES: f64 = 0.26;
+const NAMES: f64 = 0.3;
 const NOTES: f64 = 0.34;
+/// The room for half of the first time label on a narrow chart, whose names are above the lanes, in pixels.
+const NARROW_INSET: f64 = 6.0;
 /// The width of a swatch of the legend, in pixels.
 const SWATCH: f64 = 14.0;
 
@@ -80,7 +82,7 @@ pub(crate) fn svg(chart: &LaneChart, canvas: &Canvas) -> String {
     };
     let names = widest(|lane| &lane.name, NAMES);
     let notes = widest(|lane| &lane.note, NOTES);
-    let left = canvas.margin + if canvas.is_narrow() { 0.0 } else { names + 10.0 };
+    let left = canvas.margin + if canvas.is_narrow() { NARROW_INSET } else { names + 10.0 };
     let right = canvas.width - canvas.margin - if notes > 0.0 { notes + 10.0 } else { 0.0 };
     // On a phone, the note shares the line of the name if both fit.
     let has_own_line = |lane: &Lane| face.width(&lane.name) + face.width(&lane.note) + 10.0 > room;

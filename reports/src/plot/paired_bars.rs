@@ -1,6 +1,8 @@
 //! Draws pairs of bars, such as the harm of a drill before and after a change.
 //!
-//! The pairs can have different units, so each has its own scale, and every bar says its value.
+//! A bar shows a fraction of the largest value in the chart, and says its own value.
+
+use std::cmp::Ordering;
 
 use super::chart::Caption;
 use super::primitives::Area;
@@ -46,6 +48,7 @@ pub(crate) fn svg(chart: &PairChart, canvas: &Canvas) -> String {
     let value_width = texts.map(|(_, text)| face.width(text)).fold(0.0, f64::max).min(0.4 * canvas.width);
     let left = canvas.margin + chart.sides.iter().map(|side| muted.width(side)).fold(0.0, f64::max) + 10.0;
     let longest = canvas.width - canvas.margin - value_width - 8.0 - left;
+    let largest = chart.pairs.iter().flat_map(|pair| &pair.values).map(|(value, _)| *value).fold(0.0, f64::max);
     let height = 3.0 * ROW + 8.0;
     let top = header.height() + 0.6 * face.size;
     header.render(canvas, top + height * chart.pairs.len() as f64, |sheet| {
@@ -54,9 +57,14 @@ pub(crate) fn svg(chart: &PairChart, canvas: &Canvas) -> String {
             let name = bold.fitted(name, canvas.width - 2.0 * canvas.margin);
             sheet.text(&name, bold, Anchor::Start, canvas.margin, baseline(0));
             let [first, second] = [values[0].0, values[1].0];
-            let colors = [AXIS, if second > first { VERMILION } else { GREEN }];
+            let change = match second.partial_cmp(&first) {
+                Some(Ordering::Greater) => VERMILION,
+                Some(Ordering::Less) => GREEN,
+                _ => AXIS,
+            };
+            let colors = [AXIS, change];
             for (side, (value, text)) in values.iter().enumerate() {
-                let right = left + (longest * value / first.max(second)).max(1.0);
+                let right = left + (longest * value / largest).max(1.0);
                 let bottom = baseline(side + 1) - 0.36 * face.size + BAR / 2.0;
                 sheet.text(&chart.sides[side], muted, Anchor::Start, canvas.margin, baseline(side + 1));
                 sheet.rectangle(Area { left, right, top: bottom - BAR, bottom }, colors[side]);

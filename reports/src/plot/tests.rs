@@ -157,8 +157,8 @@ fn run_charts_are_selected_by_the_data_available() {
         |results: &Results| plots(results).into_iter().take(3).map(|plot| plot.title).collect::<Vec<_>>().join("\n");
     insta::assert_snapshot!(first(&run_fixtures::cluster()), @"
     Run overview
-    Scaling of shop: load, replicas, CPU, latency and failures
-    Cluster nodes, pods and utilisation
+    Autoscaling of shop: demand against capacity
+    Faults: victims, detection, recovery and harm
     ");
     insta::assert_snapshot!(names(&run_fixtures::quiet()), @"
     overview
@@ -331,7 +331,8 @@ fn every_chart_colour_has_a_dark_mode_equivalent() {
     let written = |color: RGBColor| format!("#{:02X}{:02X}{:02X}", color.0, color.1, color.2);
     let mut dark: Vec<String> = style::DARK.map(|(color, _)| written(color)).to_vec();
     // These colours are the same in light and dark mode.
-    dark.extend(style::HEAT.into_iter().chain([style::ON_PALE, style::ON_DARK, style::FRAME]).map(written));
+    let same = [style::ON_PALE, style::ON_DARK, style::FRAME, style::FAULT_BAR, style::FAILED];
+    dark.extend(style::HEAT.into_iter().chain(same).map(written));
     let of_runs = [crowded(), run_fixtures::cluster(), run_fixtures::meshed()]
         .into_iter()
         .flat_map(|results| plots(&faulty(results)));

@@ -73,7 +73,7 @@ pub(crate) fn paint_y_grid(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &
 /// or extend past the chart's edge.
 pub(crate) fn paint_x_ticks(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas) {
     let face = small(canvas);
-    let mut free_from = f64::NEG_INFINITY;
+    let mut free_from = 0.0;
     for tick in &axis.ticks {
         let x = area.x(axis, tick.at);
         let half = face.width(&tick.label) / 2.0;

@@ -303,7 +303,7 @@ mod tests {
         Compared with base
         configuration  metric                     difference  relative    95% interval  p (Holm)  verdict
         pr             latency_all.p99  n/a (over 1% failed)         –               –    0.0010    worse
-        pr             ok_share              −1.70 ± 0.00 pp     −1.7%  −1.7% to −1.7%    0.0010    worse
+        pr             ok_share                     −1.70 pp     −1.7%  −1.7% to −1.7%    0.0010    worse
         pr: error rate from 0% to 1.70%
 
         Seed 1, 2 configurations, 4 replications in total, warm-up 10 s (detected). ± is the half-width of

@@ -13,7 +13,8 @@ pub(super) fn addition(recommendation: &Recommendation, args: &AdviseArgs) -> Ad
     let parts = [text::shortcomings, text::diagnosis, text::achievements, text::method];
     Addition {
         verdicts: Vec::new(),
-        has_checks: false,
+        charted: Vec::new(),
+        overlaid: [0].into_iter().chain(recommendation.advice.cures.first().map(|best| best.point)).collect(),
         json: serde_json::json!({}),
         answer: ("advise", answer(recommendation, args)),
         sentences: parts.map(|part| part(recommendation)).concat(),
@@ -31,6 +32,9 @@ fn answer(recommendation: &Recommendation, args: &AdviseArgs) -> Answer {
             ("Inconclusive", format!("This change helps most, but is not shown to pass: {name}."))
         }
         (Some(name), _) => ("Not enough", format!("Even the best change does not pass: {name}.")),
+        (None, Verdict::Inconclusive) if advice.standing == Standing::Well => {
+            ("Inconclusive", "The scenario has no incident, but no check shows that it passes.".to_owned())
+        }
         (None, _) if advice.standing == Standing::Well => {
             ("Nothing to fix", "The scenario needs no change.".to_owned())
         }

@@ -6,12 +6,13 @@ use reports::review::{Entry, Outcome as Case, Report, Section};
 use sim_core::results::Verdict;
 
 use super::Outcome;
-use crate::commands::review::output::{amount, cost, count};
+use crate::commands::review::output::{amount, cost, count, fractions};
 
 const HEADINGS: [&str; 4] = ["Weak point", "Drill", "Harm", "With remedy"];
 
-/// Builds the report. `commands` reproduce the findings, and `others` are the targets that were left out.
-pub(super) fn report(outcome: &Outcome, commands: &[Option<String>], others: &[Target]) -> Report {
+/// Builds the report. `commands` reproduce the findings, `apply` applies the patch, and `others` are the targets that
+/// were left out.
+pub(super) fn report(outcome: &Outcome, (commands, apply): (&[Option<String>], &str), others: &[Target]) -> Report {
     let audit = &outcome.audit;
     let is_many = outcome.targets.len() > 1;
     let (open, accepted): (Vec<_>, Vec<_>) =
@@ -35,7 +36,8 @@ pub(super) fn report(outcome: &Outcome, commands: &[Option<String>], others: &[T
         let values = [own.effect.as_ref().map(|own| own.before), own.remedy.as_ref().map(|own| own.after)];
         let [before, after] = values.map(harm);
         let cells = [name, own.effect.as_ref().map_or("-", |own| own.drill).to_owned(), before, after];
-        (cells, values.map(|value| value.unwrap_or(f64::NAN)))
+        let values = values.map(|value| value.unwrap_or(f64::NAN));
+        (cells, own.effect.as_ref().map_or(values, |effect| fractions(values, effect.is_share, effect.requests)))
     };
     let names = Vec::from_iter(outcome.targets.iter().flat_map(|own| &own.services));
     let services = count(names.len(), "service");
@@ -54,15 +56,20 @@ pub(super) fn report(outcome: &Outcome, commands: &[Option<String>], others: &[T
     };
     let has_patch = open.iter().any(|(own, _)| own.remedy.as_ref().is_some_and(|remedy| remedy.is_patch));
     let next = match outcome.verdict() {
-        Verdict::Fail if has_patch => {
-            ("Read the tested patch in the results folder, and apply it:", "git apply remedies.diff")
-        }
+        Verdict::Fail if has_patch => ("Read the tested patch, and apply it:", apply),
         Verdict::Fail => ("Fix the weak points, or accept them in gameday.ron.", ""),
-        Verdict::Pass => ("Nothing needs a fix. Review each later change with:", "gameday review"),
+        Verdict::Pass => ("Nothing needs a fix. Review each later change with:", "gameday review --base main ."),
         _ => ("Resolve what was not audited, and audit again.", ""),
     };
     let cases = match outcome.verdict() {
-        Verdict::Pass => names.iter().map(|name| ((*name).clone(), Case::Passed)).collect(),
+        Verdict::Pass => {
+            let is_accepted = |name: &str| accepted.iter().any(|(own, _)| own.subject == name);
+            let case = |name: &&String| match is_accepted(name) {
+                true => (format!("{name} (accepted weak point)"), Case::Passed),
+                false => ((*name).clone(), Case::Passed),
+            };
+            names.iter().map(case).collect()
+        }
         _ => audit.doubts.iter().map(|doubt| ("not audited".to_owned(), Case::Inconclusive(doubt.clone()))).collect(),
     };
     let numbers = vec![("Services", names.len()), ("Weak points", open.len()), ("With a tested remedy", patched)];

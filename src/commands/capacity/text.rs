@@ -126,10 +126,16 @@ impl CapacitySummary {
     pub(super) fn answer(&self, capacity: &Capacity, scenario: &str) -> Answer {
         let mut answer = Answer::of(self.verdict, self.headline.trim_end_matches(SEE_BELOW));
         let doubt = self.notes.iter().find_map(|note| note.strip_prefix("Inconclusive: "));
-        doubt.iter().for_each(|doubt| answer.reason("Undecided", doubt));
+        let (reason, advice) = doubt.map(|doubt| doubt.rsplit_once("; ").unwrap_or((doubt, ""))).unzip();
+        reason.iter().for_each(|reason| answer.reason("Not a pass, because", reason));
+        let is_metastable = capacity.recovery.as_ref().is_some_and(|own| own.is_metastable);
         let is_key =
             |label: &str| ["Change", "Root cause", "Fails first", "Bottleneck", "Widest unknown"].contains(&label);
-        self.facts.iter().filter(|(label, _)| is_key(label)).for_each(|(label, text)| answer.reason(label, text));
+        let mut facts = Vec::from_iter(
+            self.facts.iter().filter(|(label, _)| is_key(label) || (is_metastable && *label == "Recovery limit")),
+        );
+        facts.dedup_by(|next, kept| next.0 == "Fails first" && kept.0 == next.0);
+        facts.into_iter().for_each(|(label, text)| answer.reason(label, text));
         answer.number("Today's load", &rate(capacity.rate), "");
         capacity.max_rate.iter().for_each(|limit| answer.number("Limit", &rate(*limit), "at today's sizes"));
         capacity
@@ -139,10 +145,13 @@ impl CapacitySummary {
         capacity.sizing.iter().for_each(|sizing| answer.number("Target load", &rate(sizing.rate), ""));
         let sizing = |load: &str| format!("gameday capacity {scenario} --for {load}");
         match (&capacity.sizing, self.verdict) {
-            (Some(own), _) if own.is_confirmed && !self.options.is_empty() => {
+            (Some(_), Verdict::Pass) if !self.options.is_empty() => {
                 answer.next("Apply these sizes:", &self.options.join(" "))
             }
-            (_, Verdict::Inconclusive) => answer.next("Resolve what is undecided, and then search again.", ""),
+            (_, Verdict::Inconclusive) => {
+                let advice = advice.filter(|own| !own.is_empty()).unwrap_or("resolve the reason above");
+                answer.next(&format!("First {advice}. Then search again."), "")
+            }
             (Some(_), Verdict::Pass) => answer.next("Keep today's sizes.", ""),
             (None, Verdict::Pass) => answer.next("Today's load is safe. To plan for more:", &sizing("2x")),
             (None, _) if capacity.status == Status::Limited => {

@@ -23,6 +23,11 @@ pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Ver
     };
     let mut answer = Answer::new(verdict, label, &headline);
     findings.take(FINDINGS_MAX).for_each(|text| answer.reason("Also", text));
+    let tolerated =
+        results.comparisons.iter().find(|own| verdict == Verdict::Pass && own.verdict == study::Verdict::Worse);
+    tolerated
+        .iter()
+        .for_each(|own| answer.reason("Worse, but within the limit", &reports::describe_regression(results, own)));
     gate.with(Change::Improved).iter().take(FINDINGS_MAX).for_each(|text| answer.reason("Improved", text));
     gate.warning().iter().for_each(|text| answer.reason("Warning", text));
     for (label, own) in [("Worse", study::Verdict::Worse), ("Better", study::Verdict::Better)] {
@@ -36,7 +41,11 @@ pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Ver
             Verdict::Inconclusive => {
                 "Resolve what the headline names, or compare again with more replications (--reps)."
             }
-            Verdict::Pass => "The change is safe in this scenario, and can go ahead.",
+            Verdict::Pass if tolerated.is_some() => {
+                "Decide whether that is acceptable, and set the limit with --fail-on-regression."
+            }
+            Verdict::Pass if gate.warning().is_some() => "Resolve the warning before you rely on this comparison.",
+            Verdict::Pass => "Nothing that was compared got worse, so the change can go ahead.",
         },
         "",
     );

@@ -51,7 +51,10 @@ pub(super) fn report(review: &Review, commands: &[String]) -> Report {
     let (verdict, summary) = headline(review);
     let row = |own: &Finding| {
         let [before, after] = [own.base, own.head].map(|value| amount(value, own.is_share, own.requests));
-        ([drill(&own.drill), own.measure.clone(), before, after], [own.base, own.head])
+        (
+            [drill(&own.drill), own.measure.clone(), before, after],
+            fractions([own.base, own.head], own.is_share, own.requests),
+        )
     };
     let rows = review.findings.iter().filter(|own| is_first(review, own));
     Report::new((verdict, &summary), sections.into(), cases(review))
@@ -99,6 +102,12 @@ pub(crate) fn amount(value: f64, is_share: bool, total: Option<f64>) -> String {
         _ => quantity(value.round(), ""),
     };
     total.map_or(number.clone(), |total| format!("{number} of {}", amount(total, false, None)))
+}
+
+/// Two values of a metric as fractions: of the runs, of their `total`, or else of the larger of the two.
+pub(crate) fn fractions(values: [f64; 2], is_share: bool, total: Option<f64>) -> [f64; 2] {
+    let whole = if is_share { 1.0 } else { total.unwrap_or(values[0].max(values[1])) };
+    values.map(|value| if value == 0.0 { 0.0 } else { value / whole })
 }
 
 pub(crate) fn count(number: usize, noun: &str) -> String {

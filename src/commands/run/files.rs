@@ -108,7 +108,10 @@ fn data_files(loaded: &Loaded, run: &Run, records: &[RunRecord]) -> Files {
 /// `resolved` is the scenario with its defaults filled in.
 fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str) -> (Files, usize) {
     let charts = RunCharts::of(&run.results);
-    let scenario = shell_command::scenario_in_report(&args.file, &args.overrides.all());
+    // The override of `--rules` has absolute paths, which would make the page depend on its folder.
+    let mut overrides = args.all_overrides();
+    overrides.truncate(overrides.len() - usize::from(!args.rules.is_empty()));
+    let scenario = shell_command::scenario_in_report(&args.file, &overrides);
     let page =
         || reports::html::run(&run.results, &charts, (&loaded.text, resolved), (&super::command(args), &scenario));
     let image =

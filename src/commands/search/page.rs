@@ -49,7 +49,7 @@ fn answer(report: &SearchReport<'_>, args: &SearchArgs) -> Answer {
             answer.number("With the faults", &format_measured(&finding.with[0]), "");
             answer.number("Without them", &format_measured(&finding.without[0]), "");
             let command = file.as_ref().map(|file| format!("gameday advise {file}")).unwrap_or_default();
-            answer.next("Find a fix for the scenario that is saved in the results folder:", &command);
+            answer.next("To find a fix, run this in the folder of this report:", &command);
             answer
         }
         (None, Some(missed)) => {
