@@ -242,8 +242,10 @@ fn by_keys(browser: &Browser, _: &Scratch) {
     assert_eq!((cursor(browser), range(browser)), (40.0, (22.5, 40.0)));
     browser.press(&['+'; 6]);
     assert_eq!(range(browser), (38.0, 40.0), "no closer than a few intervals");
-    browser.press(&[key::ESCAPE, key::TAB, key::ENTER]);
-    assert!(browser.eval("location.hash").as_str().unwrap().starts_with("#t="), "the next time in the text");
+    browser.press(&[key::ESCAPE]);
+    browser.eval("document.querySelector('.reasons .moment').focus()");
+    browser.press(&[key::ENTER]);
+    assert!(browser.eval("location.hash").as_str().unwrap().starts_with("#t="), "a time in the text");
     assert_eq!(range(browser), WHOLE);
 }
 

@@ -9,11 +9,11 @@ use crate::support::{self, SHORT_SCENARIOS};
 #[test]
 fn every_scenario_is_listed_and_can_be_copied_with_its_data() {
     let scratch = Scratch::new("built-in-copies", "empty", "");
-    let list = scratch.expect(0, "list");
+    let list = scratch.expect(0, "list --verbose").split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(built_in::DATA.len(), scratch.files(support::folder().join("data").to_str().unwrap()).len());
     for (name, _) in SHORT_SCENARIOS {
         let original = support::load(name, &[]);
-        assert!(list.contains(&format!("  {name} ")) && list.contains(&original.scenario.description), "{name}");
+        assert!(list.contains(&format!(" {name} ")) && list.contains(&original.scenario.description), "{name}");
         scratch.expect(0, &format!("new {name}.ron --out {name}.ron"));
         for path in [name, scratch.0.join(format!("{name}.ron")).to_str().unwrap()] {
             assert_eq!(

@@ -65,7 +65,7 @@ fn a_sweep_opens_with_its_failed_configuration_and_its_cost() {
     );
     assert!(answer(&scratch, "out/report.html").contains("1 of 3 configurations failed"));
     assert!(described(&scratch, "verdicts").contains("configuration. replicas=1: FAIL"));
-    assert!(described(&scratch, "cost-and-reliability").contains("replicas=3: 3 replicas, 100%"));
+    assert!(described(&scratch, "cost-and-reliability").contains("replicas=3: 3 swept replicas, 100%"));
 }
 
 #[test]
@@ -103,4 +103,19 @@ fn the_charts_of_pods_faults_and_raft_say_what_happened() {
     assert!(described(&scratch, "injections").contains("lost: node-"));
     assert!(described(&scratch, "raft-etcd").contains(" members; "));
     assert!(scratch.read("out/pod_states.csv").contains("60,service,api,,,2,0,0,0,1\n"));
+}
+
+#[test]
+fn a_sweep_of_sizes_fails_if_none_passes_at_one_of_its_loads() {
+    let scratch = Scratch::new("first-screen-loads", "api.ron", &api("", ""));
+    let sweep = |sizes| {
+        format!(
+            "sweep api.ron --param services.api.replicas={sizes} --param workloads.users.rate=20/s,120/s --reps 2 --out out"
+        )
+    };
+    scratch.expect(99, &sweep("1,2"));
+    assert!(
+        answer(&scratch, "out/report.html").starts_with("Failed 2 of 4 configurations failed: replicas=2 rate=120/s")
+    );
+    scratch.expect(0, &sweep("1,3"));
 }

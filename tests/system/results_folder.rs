@@ -266,7 +266,7 @@ fn a_report_is_identical_from_any_working_folder_and_its_command_is_shell_quoted
     assert!(command.current_dir(scratch.0.join("lib")).output().unwrap().status.success());
     assert_eq!(scratch.files("one"), scratch.files("two"));
     let page = fs::read_to_string(scratch.0.join("one/report.html")).unwrap();
-    let message = page.split_once("aria-label=\"Command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
+    let message = page.split_once("<pre class=\"command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
     let message = message.replace("&quot;", "\"").replace("&#39;", "'").replace("&amp;", "&");
     // A shell must split the command into the original arguments.
     let words = Command::new("sh").args(["-c", &message.replacen("gameday", "printf '%s\\n'", 1)]).output().unwrap();

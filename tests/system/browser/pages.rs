@@ -22,7 +22,7 @@ const COMMANDS: [&str; 10] = [
     "compare shop.ron --set services.s2.replicas=3 --reps 2",
     "advise shop.ron --runs 12",
     "search calm.ron --runs 12",
-    "capacity calm.ron --budget 10s",
+    "capacity calm.ron",
     "verify calm.ron summary.json",
     "audit calm.ron --budget 10s",
     "review calm.ron single.ron --budget 10s",
@@ -34,18 +34,19 @@ fn system(count: usize, replicas: u32, faults: &str) -> String {
     let service = |at: usize| {
         let calls = (3 * at + 1..count.min(3 * at + 4)).map(|to| format!("Call(to: {:?}), ", name(to)));
         let uses = if at == 2 { r#"Use(of: "cache", steps: [Work("1ms")]), Use(of: "jobs")"# } else { "" };
+        let work = if at == 0 { "150ms" } else { "100us" };
         let job = if at == 0 { r#""job": [Work("1ms")],"# } else { "" };
         format!(
-            r#"{:?}: (replicas: {}, workers: 4, probes: (readiness: ()), endpoints: {{ {job} "get": [Work("1ms"), {}{uses}] }}),"#,
+            r#"{:?}: (replicas: {}, workers: 4, probes: (readiness: ()), endpoints: {{ {job} "get": [Work("{work}"), {}{uses}] }}),"#,
             name(at),
             if at == 2 { replicas } else { 2 },
             String::from_iter(calls)
         )
     };
     format!(
-        r#"Scenario(name: {MARKUP:?}, duration: "40s", services: {{ {} }},
+        r#"Scenario(name: {MARKUP:?}, duration: "40s", sample_every: "1s", services: {{ {} }},
             components: {{ "cache": Cache(shared: true, entries: 100), "jobs": Queue(to: "s0/job") }},
-            workloads: {{ "users": (to: "s0/get", rate: "5/s", keys: Uniform(keys: 200)) }}, faults: [{faults}],
+            workloads: {{ "users": (to: "s0/get", rate: "5/s", arrivals: Deterministic, keys: Uniform(keys: 200)) }}, faults: [{faults}],
             expect: [(slo: "users", good: "99%", within: "1s")])"#,
         Vec::from_iter((0..count).map(service)).join("\n")
     )

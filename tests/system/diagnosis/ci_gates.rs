@@ -101,7 +101,7 @@ fn comparing_results_folders_fails_on_a_regressed_check() {
     scratch.expect(0, "run pr.ron --out after");
     let output = scratch.expect(4, "compare before after --fail-on-regression 5% --out diff");
     assert!(output.contains("regression: users SLO") && output.contains("simulating after to evaluate"), "{output}");
-    assert!(scratch.read("diff/report.html").contains("headline fail\">REGRESSION: users SLO"));
+    assert!(scratch.read("diff/report.html").contains("Regression</p><p class=\"headline fail\">users SLO"));
     let study: Value = serde_json::from_str(&scratch.read("diff/study.json")).unwrap();
     assert_eq!(study["gate"]["checks"][0]["change"], "regression");
     let output = scratch.expect(0, "compare before before --fail-on-regression 5%");

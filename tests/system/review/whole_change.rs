@@ -151,7 +151,7 @@ fn the_comment_has_a_table_with_totals_a_reason_and_a_tested_remedy() {
     }
     let sarif: Value = serde_json::from_str(&scratch.read("results/review/review.sarif")).unwrap();
     assert_eq!(sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"]["region"]["startLine"], 44);
-    assert!(scratch.read("results/review/report.html").contains("<table>"));
+    assert!(scratch.read("results/review/report.html").contains("<table "));
 }
 
 #[test]
