@@ -46,6 +46,14 @@ impl Answer {
         Answer::new(verdict, label, headline)
     }
 
+    /// Marks a pass during which users were harmed, so that it does not look like a clean one.
+    pub fn note_incident(&mut self) {
+        if self.verdict == Verdict::Pass {
+            self.verdict = Verdict::Inconclusive;
+            self.label.push_str(", with an incident");
+        }
+    }
+
     /// Adds a labelled fact, such as the root cause.
     pub fn reason(&mut self, label: &str, text: &str) {
         self.reasons.push((label.to_owned(), text.trim_end_matches('.').to_owned()));

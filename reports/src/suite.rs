@@ -47,6 +47,9 @@ pub struct Outcome {
     pub changes: Vec<String>,
     /// The command that repeats the test with a full report. Empty if the test did not run.
     pub command: String,
+    /// Labelled facts about its typical incident, such as the root cause, for the page.
+    #[serde(skip)]
+    pub incident: Vec<(&'static str, String)>,
 }
 
 /// The result of a test.
@@ -107,6 +110,7 @@ impl Outcome {
             reasons: Vec::new(),
             changes: Vec::new(),
             command: String::new(),
+            incident: Vec::new(),
         }
     }
 

@@ -10,7 +10,7 @@ pub(crate) mod incident;
 pub(crate) mod monitoring;
 pub(crate) mod releases_and_dora;
 pub(crate) mod requests;
-mod root_cause;
+pub(crate) mod root_cause;
 pub(crate) mod trigger;
 pub(crate) mod verdict;
 

@@ -3,6 +3,7 @@
 use sim_core::results::Results;
 
 use crate::summary::incident::incidents;
+use crate::summary::root_cause::METASTABLE;
 
 /// Returns sentences that describe the worst incident's period, impact, trigger and root cause. Empty if there was no
 /// incident.
@@ -19,5 +20,7 @@ pub fn describe_worst_incident(results: &Results) -> Vec<String> {
     let heading = format!("Worst incident: {}; {}.", incident.impact, incident.period);
     let effects: Vec<&str> = worst.why.chain.iter().rev().skip(1).map(|cause| cause.claim.as_str()).collect();
     let effects = (!effects.is_empty()).then(|| format!("As a result: {}.", effects.join("; ")));
-    [heading].into_iter().chain(context).chain([cause]).chain(effects).collect()
+    let sustained = incident.causes.iter().filter(|(label, _)| *label == METASTABLE);
+    let sustained = sustained.map(|(label, text)| format!("{label}: {text}."));
+    [heading].into_iter().chain(context).chain([cause]).chain(effects).chain(sustained).collect()
 }

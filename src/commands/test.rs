@@ -26,6 +26,7 @@ use super::run::ci;
 use crate::args::{Format, TestArgs};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
+use crate::incident_facts::incident_facts;
 use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::stored_results::{Simulator, marked};
@@ -124,6 +125,7 @@ impl Session<'_> {
             let mut command = shell_command::suggested("run", &test.file, &test.combination.overrides());
             command.extend((assessment.replications() > 1).then(|| format!(" --reps {}", assessment.replications())));
             outcome.command = command;
+            outcome.incident = incident_facts(assessment);
         }
         if let Some(errors) = test.subject.errors() {
             outcome.status = Status::Invalid;

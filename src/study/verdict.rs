@@ -9,12 +9,13 @@ use sim_core::results::Verdict;
 use sim_core::study::{Point, StudyResults};
 
 use super::Addition;
+use crate::incident_facts::incident_facts;
 use crate::shell_command;
 
 /// The maximum number of rejected configurations in the text. JSON has all of them.
 const LISTED_MAX: usize = 10;
 /// The maximum number of rejected configurations on the first screen of the report.
-const EXPLAINED_MAX: usize = 2;
+const EXPLAINED_MAX: usize = 1;
 
 pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
@@ -135,7 +136,9 @@ impl StudyVerdict {
             }
         };
         self.rejected.iter().take(EXPLAINED_MAX).for_each(|sentence| answer.reason("Not passing", sentence));
-        if self.verdict != Verdict::Pass && self.has_checks() {
+        let facts = self.deciding().map(incident_facts).unwrap_or_default();
+        facts.iter().for_each(|(label, text)| answer.reason(label, text));
+        if self.verdict != Verdict::Pass && self.has_checks() && !results.winners.is_empty() {
             answer.reason("Ranking", &ranking);
         }
         let labels = [("Fail", Verdict::Fail), ("Inconclusive", Verdict::Inconclusive), ("Pass", Verdict::Pass)];
@@ -145,8 +148,22 @@ impl StudyVerdict {
         let (text, point) = self.next_step(results, plan);
         let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
         let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
-        answer.next(text, shell_command::options(&Vec::from_iter(settings)).trim_start());
+        let mut text = text.to_owned();
+        if self.verdict == Verdict::Pass && !facts.is_empty() {
+            answer.note_incident();
+            text.insert_str(0, "If this incident is not acceptable, add a check for it and repeat the sweep. ");
+        }
+        answer.next(&text, shell_command::options(&Vec::from_iter(settings)).trim_start());
         answer
+    }
+
+    /// The assessment of the configuration that the verdict is about, or else of the first.
+    fn deciding(&self) -> Option<&Assessment> {
+        let point = match self.answer {
+            Answer::Recommended(point) | Answer::GroupUnacceptable(point) | Answer::NearLimit(point, _) => point,
+            _ => 0,
+        };
+        self.assessments.get(point)?.as_ref()
     }
 
     /// The next step, and the configuration whose options it needs.

@@ -119,3 +119,30 @@ fn a_sweep_of_sizes_fails_if_none_passes_at_one_of_its_loads() {
     );
     scratch.expect(0, &sweep("1,3"));
 }
+
+#[test]
+fn a_sweep_a_test_and_a_comparison_name_the_cause_of_their_incident() {
+    let fault = r#"faults: [(what: Pause, target: (service: "api"), when: At("1min"), lasts: "1min")],"#;
+    let scratch = Scratch::new("first-screen-incident", "api.ron", &api("", fault));
+    scratch.write("loose.ron", &api("", fault).replace("99%", "50%"));
+    let sweep = "--param services.api.replicas=2,3 --reps 2 --out";
+    for (code, command, file, opening) in [
+        (99, format!("sweep api.ron {sweep} a"), "a/report.html", "Failed"),
+        (0, format!("sweep loose.ron {sweep} b"), "b/report.html", "Passed, with an incident"),
+        (99, "test api.ron --out c".to_owned(), "c/index.html", "Failed"),
+        (0, "test loose.ron --out d".to_owned(), "d/index.html", "Passed"),
+        (
+            0,
+            "compare api.ron --set services.api.replicas=3 --reps 2 --out e".to_owned(),
+            "e/report.html",
+            "Inconclusive: it fails",
+        ),
+    ] {
+        scratch.expect(code, &command);
+        let text = answer(&scratch, file);
+        assert!(
+            text.starts_with(opening) && text.contains("root cause replicas of api are paused"),
+            "{command}: {text}"
+        );
+    }
+}

@@ -92,7 +92,8 @@ fn numbers(answer: &mut Answer, results: &Results) {
         let note = format!("{}: {}", check.verdict.label(), check_descriptions::target(check));
         answer.number(&check_descriptions::name(check), &check_descriptions::observed(results, check, false), &note);
     }
-    if let Some(rate) = requests::error_rate(results) {
+    let is_shown = answer.numbers.iter().any(|own| own.label == "error_rate");
+    if let Some(rate) = requests::error_rate(results).filter(|_| !is_shown) {
         let all = format!("of {}", format::plural(requests::total(results), "request"));
         answer.number("Error rate", &format::percent(rate), &all);
     }
@@ -107,10 +108,10 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
     let conditions = counted_conditions(results);
     let open = conditions.iter().find(|own| own.verdict == Verdict::Inconclusive && !own.help.is_empty());
     let is_undecided = |check: &Check| check.verdict == Verdict::Inconclusive && check.value.is_some();
-    let advise = step("Find the change that fixes it:", "advise", "");
+    let has_problems = !summary::problems(results).is_empty();
     match (results.verdict(), open) {
         _ if summary::is_incomplete(results) => step("Run the scenario to its end:", "run", ""),
-        (Verdict::Fail, _) => advise,
+        (Verdict::Fail, _) => step("Find the change that fixes it:", "advise", ""),
         (Verdict::Inconclusive, Some(own)) if own.kind == ConditionKind::NoEffect => {
             (format!("Correct the timing or the settings of {}: {}.", own.subject, own.help), None)
         }
@@ -121,7 +122,14 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
         (Verdict::Inconclusive, _) if is_judged(results) => {
             ("Give each check something to measure, or remove it from `expect`.".to_owned(), None)
         }
-        _ if !summary::problems(results).is_empty() => advise,
+        (Verdict::Pass, _) if has_problems => step(
+            "If this harm is not acceptable, add a check for it to `expect`. To find a change that prevents it:",
+            "advise",
+            "",
+        ),
+        _ if has_problems => {
+            step("Add an SLO to `expect`, so that the run can pass or fail. To find a fix:", "advise", "")
+        }
         (Verdict::Inconclusive, _) => ("Add an SLO to `expect`, so that the run can pass or fail.".to_owned(), None),
         _ => step("Nothing needs a fix. Search for faults that the system does not survive:", "search", ""),
     }

@@ -14,13 +14,15 @@ use crate::plot::{Caption, Chart, on_page};
 use crate::suite::{Outcome, Status, Suite};
 
 /// The maximum number of tests that the first screen explains, and that its chart shows.
-const EXPLAINED_MAX: usize = 3;
+const EXPLAINED_MAX: usize = 2;
 const CHARTED_MAX: usize = 12;
 
 /// The page with the totals, the failures and the checks of every test.
 pub fn suite(suite: &Suite) -> String {
     let mut tests = Vec::from_iter(&suite.tests);
-    tests.order_by_key(|test| (test.status == Status::Pass, test.status.verdict() != Verdict::Fail));
+    tests.order_by_key(|test| {
+        (test.status == Status::Pass, test.status.verdict() != Verdict::Fail, test.incident.is_empty())
+    });
     let answer = answer(suite, &tests);
     let mut page = Page::new("test", "Tests", &answer);
     page.lead = on_page(chart(&tests).as_slice());
@@ -48,14 +50,25 @@ pub fn suite(suite: &Suite) -> String {
 fn answer(suite: &Suite, tests: &[&Outcome]) -> Answer {
     let mut answer = Answer::of(suite.verdict, &format!("{}.", suite.headline()));
     let failures = Vec::from_iter(tests.iter().filter(|test| test.status != Status::Pass));
-    for test in failures.iter().take(EXPLAINED_MAX) {
+    for (at, test) in failures.iter().take(EXPLAINED_MAX).enumerate() {
         test.findings().first().into_iter().for_each(|finding| answer.reason(&test.name, finding));
+        test.incident.iter().skip(1).filter(|_| at == 0).for_each(|(label, text)| answer.reason(label, text));
+    }
+    // A test of a fault often has an incident that its checks accept, so the page stays green.
+    let harmed = tests.first().filter(|test| failures.is_empty() && !test.incident.is_empty());
+    if let Some(test) = harmed {
+        answer.reason(&test.name, "passes, but has an incident that its checks accept");
+        test.incident.iter().for_each(|(label, text)| answer.reason(label, text));
     }
     for status in Status::ALL.into_iter().filter(|status| suite.count(*status) > 0) {
         let label = crate::format::capitalised(status.words().1);
         answer.number(&label, &suite.count(status).to_string(), &format!("of {}", tests.len()));
     }
     match failures.first() {
+        None if harmed.is_some() => answer.next(
+            "If that incident is not acceptable, tighten the check. To run these tests on every pull request:",
+            "gameday new --ci",
+        ),
         None => answer.next("Nothing needs a fix. To run these tests on every pull request:", "gameday new --ci"),
         Some(test) if test.status == Status::Changed => {
             answer.next("If the change is intended, update the snapshot:", "gameday test --update");

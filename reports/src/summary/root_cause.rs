@@ -8,6 +8,9 @@ use super::incident::Fact;
 use super::{LISTED_MAX, in_first};
 use crate::format;
 
+/// The label of the fact that says what sustains an overload.
+pub(crate) const METASTABLE: &str = "Metastable failure";
+
 /// If a root cause explains at least this fraction of the failed or slow requests, the summary omits the percentage.
 const NEARLY_ALL: f64 = 0.95;
 
@@ -28,7 +31,7 @@ pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Fact> {
     // List the root cause first. Otherwise, a hurried reader might scale up a service that only shows symptoms.
     let mut facts = vec![("Root cause", cause(root) + &caveats)];
     facts.extend(effects.iter().rev().map(|effect| ("Effect", cause(effect))));
-    facts.extend(why.metastable.as_ref().map(|failure| ("Metastable failure", metastable(failure))));
+    facts.extend(why.metastable.as_ref().map(|failure| (METASTABLE, metastable(failure))));
     let other = |(claim, share): &(String, f64)| format!("{claim} ({} of the affected requests)", percent(*share));
     facts.extend(why.besides.as_ref().map(|besides| ("Other cause", other(besides))));
     facts

@@ -15,14 +15,19 @@ pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Ver
     let [regressions, doubts] = [Change::Regression, Change::Inconclusive].map(|change| gate.with(change));
     let mut findings = regressions.into_iter().chain(worse.iter().map(String::as_str)).chain(doubts);
     let ranking = reports::study_headline(results);
-    let headline = findings.next().map_or(ranking.clone(), |first| format!("{first}."));
+    let headline = findings.next().map_or(ranking.clone(), |first| match first.strip_prefix("in ") {
+        Some(rest) => format!("In {rest}."),
+        None => format!("{first}."),
+    });
     let label = match verdict {
         Verdict::Fail => "Regression",
+        Verdict::Inconclusive if gate.fails_already => "Inconclusive: it fails with and without the change",
         Verdict::Inconclusive => "Inconclusive",
         Verdict::Pass => "No regression",
     };
     let mut answer = Answer::new(verdict, label, &headline);
     findings.take(FINDINGS_MAX).for_each(|text| answer.reason("Also", text));
+    gate.incident.iter().filter(|_| verdict != Verdict::Pass).for_each(|(label, text)| answer.reason(label, text));
     let tolerated =
         results.comparisons.iter().find(|own| verdict == Verdict::Pass && own.verdict == study::Verdict::Worse);
     tolerated
@@ -31,12 +36,21 @@ pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Ver
     gate.with(Change::Improved).iter().take(FINDINGS_MAX).for_each(|text| answer.reason("Improved", text));
     gate.warning().iter().for_each(|text| answer.reason("Warning", text));
     for (label, own) in [("Worse", study::Verdict::Worse), ("Better", study::Verdict::Better)] {
-        let count = results.comparisons.iter().filter(|comparison| comparison.verdict == own).count();
-        answer.number(label, &count.to_string(), &format!("of {} compared metrics", results.comparisons.len()));
+        let found = Vec::from_iter(results.comparisons.iter().filter(|comparison| comparison.verdict == own));
+        let name =
+            if let [only] = found[..] { format!(": {}", results.metrics[only.metric].label()) } else { String::new() };
+        answer.number(
+            label,
+            &found.len().to_string(),
+            &format!("of {} compared metrics{name}", results.comparisons.len()),
+        );
     }
     answer.next(
         match verdict {
-            Verdict::Fail => "Keep the baseline, or run the worse variant with `gameday run` to see the root cause.",
+            Verdict::Fail => "Keep the baseline. `gameday run` of the worse variant has the details.",
+            Verdict::Inconclusive if gate.fails_already => {
+                "The change is no fix. Run `gameday advise` on the baseline to find one."
+            }
             Verdict::Inconclusive if !worse.is_empty() => "Say how much worse is acceptable with --fail-on-regression.",
             Verdict::Inconclusive => {
                 "Resolve what the headline names, or compare again with more replications (--reps)."

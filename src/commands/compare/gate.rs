@@ -10,6 +10,8 @@ use sim_core::harm::Harm;
 use sim_core::metric::INCIDENTS;
 use sim_core::results::{Check, Verdict};
 
+use crate::incident_facts::incident_facts;
+
 /// The changes in check results and harm between the baseline and each variant, with related warnings.
 #[derive(Default)]
 pub(super) struct Gate {
@@ -24,6 +26,10 @@ pub(super) struct Gate {
     missed: Vec<Value>,
     /// Whether a fault, an action or a release took effect in any variant. `None` if the scenarios are not known.
     disrupted: Option<bool>,
+    /// Whether a variant fails a check that the baseline fails too.
+    pub(super) fails_already: bool,
+    /// Labelled facts about the incident of the first variant that has one.
+    pub(super) incident: Vec<(&'static str, String)>,
 }
 
 /// How one check or one kind of harm changed between the baseline and a variant.
@@ -50,6 +56,7 @@ impl Gate {
             let results = [baseline, other].map(|side| result(check, side.as_ref()));
             let is_doubt = matches!(change, Change::Unchanged | Change::Improved);
             if let Some(own) = other.as_ref().filter(|own| is_doubt && own.verdict != Verdict::Pass) {
+                self.fails_already |= own.verdict == Verdict::Fail;
                 let reason = reports::verdict::reasons(std::slice::from_ref(own), &[]).concat();
                 let json = json!({ "check": own, "change": Change::Inconclusive, "variant": label });
                 self.conditions.push(Finding {
@@ -59,6 +66,10 @@ impl Gate {
                 });
             }
             self.checks.push(finding(*change, name(check), results, json!(compared)));
+        }
+        if let Some(assessment) = other.assessment.as_ref().filter(|_| self.incident.is_empty()) {
+            self.incident = incident_facts(assessment);
+            self.incident.iter_mut().take(1).for_each(|(_, harm)| harm.insert_str(0, &format!("with {label}, ")));
         }
         for (condition, change) in gate::conditions(baseline, other) {
             let json = json!({ "condition": condition, "change": change, "variant": label });

@@ -46,10 +46,14 @@ fn answer(report: &SearchReport<'_>, args: &SearchArgs) -> Answer {
             for sentence in incident.filter(|own| !own.starts_with("Preceded by")) {
                 sentence.split_once(": ").into_iter().for_each(|(label, text)| answer.reason(label, text));
             }
-            answer.number("With the faults", &format_measured(&finding.with[0]), "");
-            answer.number("Without them", &format_measured(&finding.without[0]), "");
+            let goal = format!("goal: {}", finding.goal.words());
+            answer.number("With the faults", &format_measured(&finding.with[0]), &goal);
+            answer.number("Without them", &format_measured(&finding.without[0]), &goal);
             let command = file.as_ref().map(|file| format!("gameday advise {file}")).unwrap_or_default();
-            answer.next("To find a fix, run this in the folder of this report:", &command);
+            answer.next(
+                "Keep this file as a regression test. To find a fix, run this in the folder of this report:",
+                &command,
+            );
             answer
         }
         (None, Some(missed)) => {

@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use sim_core::condition::{self, Condition, ConditionKind};
+use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
 pub use self::evidence::{Evidence, IncidentRecord};
@@ -40,6 +41,8 @@ pub struct Assessment {
     /// The headroom of each condition that concerns the system and does not pass, and whether that result is certain.
     #[serde(skip)]
     objections: Vec<(f64, bool)>,
+    #[serde(skip)]
+    incident: Option<(IncidentRecord, Vec<String>)>,
 }
 
 /// Identifies a check within one scenario.
@@ -113,7 +116,16 @@ fn assess_estimates(replications: &[&Evidence]) -> Assessment {
     let conditions: Vec<Condition> = found.into_iter().map(|own| own.condition).collect();
     let results: Vec<Check> = checks.iter().map(|own| own.check.clone()).collect();
     let verdict = condition::verdict(&results, &conditions);
-    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections }
+    let incident = typical_incident(replications);
+    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections, incident }
+}
+
+/// Of the worst incident of each replication, the one of median size. No incident counts as the smallest.
+fn typical_incident(replications: &[&Evidence]) -> Option<(IncidentRecord, Vec<String>)> {
+    let mut by_size = replications.to_vec();
+    by_size.order_by_key(|own| own.incidents.first().map(|worst| worst.size));
+    let median = by_size[by_size.len() / 2];
+    Some((median.incidents.first()?.clone(), median.causes.iter().map(|(_, claim)| claim.clone()).collect()))
 }
 
 /// Assesses stored replications. Returns `None` if there are none, or if an earlier release stored any of them.
@@ -123,6 +135,11 @@ pub fn assess_stored<'a>(replications: impl IntoIterator<Item = &'a Option<Arc<E
 }
 
 impl Assessment {
+    /// The worst incident of a typical replication and its causes, root cause first. `None` if most have no incident.
+    pub fn incident(&self) -> Option<(&IncidentRecord, &[String])> {
+        self.incident.as_ref().map(|(record, causes)| (record, &causes[..]))
+    }
+
     /// The verdict.
     pub fn verdict(&self) -> Verdict {
         self.verdict

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::assessment::assess_stored;
+use gameday_analysis::assessment::{Assessment, assess_stored};
 use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 use gameday_analysis::metrics;
 use gameday_analysis::metrics::harm::SUBJECT_KIND;
@@ -81,12 +81,14 @@ pub struct Observed {
     pub cells: Vec<Cell>,
     /// The variant's conditions. `None` if an earlier release recorded it.
     pub conditions: Option<Vec<Condition>>,
+    /// The assessment of the replications, if they were kept with their evidence.
+    pub assessment: Option<Assessment>,
 }
 
 impl Observed {
     /// Creates a variant's results from its recorded checks and per-replication metrics (`cells`).
     pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
-        Observed { checks, cells, conditions: None }
+        Observed { checks, cells, conditions: None, assessment: None }
     }
 
     /// Assesses the `records` of a variant. It has no checks if an earlier release stored them.
@@ -95,7 +97,8 @@ impl Observed {
         let assessment = assess_stored(records.iter().map(|record| &record.evidence));
         Observed {
             checks: assessment.as_ref().map(|found| found.check_results()).unwrap_or_default(),
-            conditions: assessment.map(|found| found.conditions().to_vec()),
+            conditions: assessment.as_ref().map(|found| found.conditions().to_vec()),
+            assessment,
             cells: records.into_iter().map(|record| record.cell).collect(),
         }
     }

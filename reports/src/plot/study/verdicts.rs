@@ -8,7 +8,7 @@ use sim_core::results::Verdict;
 
 use super::{Chooser, TICKS, fitting, setting, titled};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
-use crate::plot::style::{GREEN, ORANGE, VERMILION};
+use crate::plot::style::{FAILED, GREEN, ORANGE};
 use crate::plot::verdict_grid::{GridCell, GridChart};
 use crate::{format, study_text};
 
@@ -108,7 +108,7 @@ impl Chooser<'_> {
         let mark = |&at: &usize| {
             let (verdict, _) = self.verdict_of(at);
             let color = match verdict {
-                Verdict::Fail => VERMILION,
+                Verdict::Fail => FAILED,
                 Verdict::Inconclusive => ORANGE,
                 Verdict::Pass => GREEN,
             };
@@ -118,7 +118,9 @@ impl Chooser<'_> {
         };
         let measure = |metric: usize| {
             let definition = &results.metrics[metric];
-            let mut axis = fitting(points.iter().map(|at| mean(*at, metric)), TICKS)?;
+            // Without a lower value, rates that are all 100% would lie on the floor of the chart.
+            let floor = (definition.unit == "%").then_some(99.9);
+            let mut axis = fitting(points.iter().map(|at| mean(*at, metric)).chain(floor), TICKS)?;
             axis.ticks.retain(|tick| definition.unit != "%" || tick.at <= 100.0);
             let scale = if axis.logarithmic { ", log scale" } else { "" };
             let label = match definition.name.as_str() {
