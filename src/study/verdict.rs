@@ -14,8 +14,6 @@ use crate::shell_command;
 
 /// The maximum number of rejected configurations in the text. JSON has all of them.
 const LISTED_MAX: usize = 10;
-/// The maximum number of rejected configurations on the first screen of the report.
-const EXPLAINED_MAX: usize = 1;
 
 pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
@@ -135,8 +133,11 @@ impl StudyVerdict {
                 PageAnswer::of(verdict, &format!("{first} {rest}."))
             }
         };
-        self.rejected.iter().take(EXPLAINED_MAX).for_each(|sentence| answer.reason("Not passing", sentence));
-        let facts = self.deciding().map(incident_facts).unwrap_or_default();
+        let deciding = self.assessments.get(self.deciding()).and_then(Option::as_ref);
+        let prefix = deciding.map(|_| format!("{}: ", reports::configuration_label(results, self.deciding())));
+        let rejected = prefix.and_then(|prefix| self.rejected.iter().find(|own| own.starts_with(&prefix)));
+        rejected.or(self.rejected.first()).iter().for_each(|sentence| answer.reason("Not passing", sentence));
+        let facts = deciding.map(incident_facts).unwrap_or_default();
         facts.iter().for_each(|(label, text)| answer.reason(label, text));
         if self.verdict != Verdict::Pass && self.has_checks() && !results.winners.is_empty() {
             answer.reason("Ranking", &ranking);
@@ -157,13 +158,12 @@ impl StudyVerdict {
         answer
     }
 
-    /// The assessment of the configuration that the verdict is about, or else of the first.
-    fn deciding(&self) -> Option<&Assessment> {
-        let point = match self.answer {
+    /// The configuration that the verdict is about, or else the first.
+    fn deciding(&self) -> usize {
+        match self.answer {
             Answer::Recommended(point) | Answer::GroupUnacceptable(point) | Answer::NearLimit(point, _) => point,
             _ => 0,
-        };
-        self.assessments.get(point)?.as_ref()
+        }
     }
 
     /// The next step, and the configuration whose options it needs.
@@ -173,6 +173,8 @@ impl StudyVerdict {
         let varies_test = settings.any(|own| own.starts_with("workloads") || own.starts_with("faults"));
         let needs_replications =
             |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
+        let is_unproven =
+            |point: &usize| self.assessments[*point].as_ref().is_none_or(|own| own.verdict() != Verdict::Pass);
         match self.answer {
             Answer::GroupUnacceptable(point) => {
                 ("To find a fix, run `gameday advise` with the same scenario and:", Some(point))
@@ -190,6 +192,10 @@ impl StudyVerdict {
             Answer::Recommended(_) if varies_test || results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
+            Answer::Recommended(_) if results.winners[0].rivals.iter().any(is_unproven) => (
+                "Not all of the tied configurations are shown to pass. Take the cheapest one that passes in the chart.",
+                None,
+            ),
             Answer::Recommended(_) if !results.winners[0].rivals.is_empty() => {
                 ("Any of the tied configurations will do, so take the cheapest.", None)
             }

@@ -146,3 +146,21 @@ fn a_sweep_a_test_and_a_comparison_name_the_cause_of_their_incident() {
         );
     }
 }
+
+#[test]
+fn a_fault_does_not_precede_an_incident_that_began_earlier() {
+    let scenario = r#"Scenario(name: "Export", duration: "4min", components: { "jobs": Queue(to: "pdf") },
+        services: {
+            "api": (replicas: 2, endpoints: { "post": [Use(of: "jobs")] }),
+            "pdf": (replicas: 1, workers: 2, endpoints: { "render": [Work("100ms")] }),
+        },
+        workloads: { "users": (to: "api", rate: "25/s") }, expect: [(slo: "users", good: "99%", within: "1s")],
+        faults: [(what: Slow(4.0), target: (service: "pdf"), when: At("1min"))])"#;
+    let scratch = Scratch::new("first-screen-late-fault", "export.ron", scenario);
+    scratch.expect(99, "run export.ron --out out");
+    let text = answer(&scratch, "out/report.html");
+    assert!(text.contains("Began before fault Slow pdf") && !text.contains("Preceded by"), "{text}");
+    scratch.expect(0, "compare export.ron --set services.api.replicas=4 --reps 2 --out both");
+    let text = answer(&scratch, "both/report.html");
+    assert!(text.starts_with("Inconclusive: it fails with and without the change In replicas=4, backlog"), "{text}");
+}

@@ -46,7 +46,8 @@ fn headline(results: &Results) -> String {
             };
             incident.map_or(format!("{passed}."), |impact| format!("{passed}, but there was an incident: {impact}."))
         }
-        (_, Some(check), ..) => format!("{}.", check_descriptions::describe(results, check, verdict != Verdict::Fail)),
+        (Verdict::Fail, Some(check), ..) => format!("{}.", check_descriptions::describe(results, check, false)),
+        (_, Some(check), ..) => format!("Not decided: {}.", check_descriptions::describe(results, check, true)),
         (_, _, Some(condition), _) => format!("{}.", format::capitalised(&condition.message)),
         _ => requests::sentence(results),
     }
@@ -61,10 +62,15 @@ fn reasons(answer: &mut Answer, results: &Results) {
     {
         answer.reason("Reason", &check.reason);
     }
+    // The headline names the failed check. The incident below says if it did not recover.
+    let failed = counted_conditions(results).into_iter().filter(|_| results.checked(Verdict::Fail) > 0);
+    let mut failed = failed.filter(|own| own.verdict == Verdict::Fail && own.kind != ConditionKind::Unrecovered);
+    failed.next().iter().for_each(|own| answer.reason("Also failed", &own.message));
     if let Some(worst) = incident::incidents(results).into_iter().next() {
         let label = if results.troubles.len() > 1 { "Worst incident" } else { "Incident" };
         answer.reason(label, &format!("{}: {}", worst.period, worst.impact));
-        let trigger = worst.context.into_iter().filter(|(label, _)| ["Trigger", "Preceded by"].contains(label));
+        let trigger =
+            worst.context.into_iter().filter(|(label, _)| ["Trigger", "Preceded by", "Began before"].contains(label));
         let mut causes = worst.causes;
         causes.order_by_key(|(label, _)| *label == "Effect");
         trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));
@@ -89,7 +95,7 @@ fn numbers(answer: &mut Answer, results: &Results) {
     let mut checks: Vec<&Check> = results.checks.iter().filter(|check| check.value.is_some()).collect();
     checks.order_by_key(|check| (check.verdict == Verdict::Pass, check.verdict != Verdict::Fail));
     for check in checks.into_iter().take(CHECKS_MAX) {
-        let note = format!("{}: {}", check.verdict.label(), check_descriptions::target(check));
+        let note = format!("{} (target: {})", check.verdict.label(), check_descriptions::target(check));
         answer.number(&check_descriptions::name(check), &check_descriptions::observed(results, check, false), &note);
     }
     let is_shown = answer.numbers.iter().any(|own| own.label == "error_rate");

@@ -14,7 +14,7 @@ use crate::plot::{Caption, Chart, on_page};
 use crate::suite::{Outcome, Status, Suite};
 
 /// The maximum number of tests that the first screen explains, and that its chart shows.
-const EXPLAINED_MAX: usize = 2;
+const EXPLAINED_MAX: usize = 3;
 const CHARTED_MAX: usize = 12;
 
 /// The page with the totals, the failures and the checks of every test.
@@ -50,9 +50,9 @@ pub fn suite(suite: &Suite) -> String {
 fn answer(suite: &Suite, tests: &[&Outcome]) -> Answer {
     let mut answer = Answer::of(suite.verdict, &format!("{}.", suite.headline()));
     let failures = Vec::from_iter(tests.iter().filter(|test| test.status != Status::Pass));
-    for (at, test) in failures.iter().take(EXPLAINED_MAX).enumerate() {
+    for test in failures.iter().take(EXPLAINED_MAX) {
         test.findings().first().into_iter().for_each(|finding| answer.reason(&test.name, finding));
-        test.incident.iter().skip(1).filter(|_| at == 0).for_each(|(label, text)| answer.reason(label, text));
+        test.incident.iter().skip(1).take(1).for_each(|(label, text)| answer.reason(label, text));
     }
     // A test of a fault often has an incident that its checks accept, so the page stays green.
     let harmed = tests.first().filter(|test| failures.is_empty() && !test.incident.is_empty());

@@ -8,6 +8,8 @@ use crate::format;
 
 /// The maximum number of candidate trigger events listed on one line.
 const NAMED_MAX: usize = 4;
+/// A fault that began more than this many seconds after an incident did not start it. The start is only an estimate.
+const LATE_S: f64 = 30.0;
 
 /// Describes the trigger of the incident with this index in [`Results::troubles`], in labelled sentences such as
 /// "Trigger: fault Slow database (confirmed): the incident disappears without it."
@@ -31,9 +33,15 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     };
     let name = |event: &Event| event.description.clone();
     let caveat = if found.status == Status::Inferred { " (inferred)" } else { " (inferred, could not be tested)" };
+    let began = results.troubles[index].from_s.unwrap_or(0.0);
+    let is_late = |event: &Event| event.path.starts_with("faults") && event.at_s > began + LATE_S;
+    let suspects = match found.with_role(Role::Suspect).all(is_late) {
+        true => list("Began before", Role::Suspect, &name, ", which may have made it worse, but did not start it"),
+        false => list("Preceded by", Role::Suspect, &name, caveat),
+    };
     let facts = [
         conclusion(&found).map(|text| ("Trigger", text)),
-        list("Preceded by", Role::Suspect, &name, caveat),
+        suspects,
         list("Made worse by", Role::Aggravates, &with_effect, ""),
         list("Ruled out", Role::Refuted, &name, ": the incident also occurs without it"),
         list("Not tested", Role::Untested, &name, ", individually"),

@@ -13,7 +13,10 @@ const FINDINGS_MAX: usize = 2;
 /// Answers for a comparison with this `verdict`. `worse` describes the metrics that count against it.
 pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Verdict, &[String])) -> Answer {
     let [regressions, doubts] = [Change::Regression, Change::Inconclusive].map(|change| gate.with(change));
-    let mut findings = regressions.into_iter().chain(worse.iter().map(String::as_str)).chain(doubts);
+    let worse_metrics = Vec::from_iter(worse.iter().map(String::as_str));
+    let is_shared = gate.fails_already && verdict == Verdict::Inconclusive;
+    let order = if is_shared { [regressions, doubts, worse_metrics] } else { [regressions, worse_metrics, doubts] };
+    let mut findings = order.into_iter().flatten();
     let ranking = reports::study_headline(results);
     let headline = findings.next().map_or(ranking.clone(), |first| match first.strip_prefix("in ") {
         Some(rest) => format!("In {rest}."),

@@ -26,7 +26,7 @@ pub(super) struct Gate {
     missed: Vec<Value>,
     /// Whether a fault, an action or a release took effect in any variant. `None` if the scenarios are not known.
     disrupted: Option<bool>,
-    /// Whether a variant fails a check that the baseline fails too.
+    /// Whether a variant fails a check or a condition that the baseline fails too.
     pub(super) fails_already: bool,
     /// Labelled facts about the incident of the first variant that has one.
     pub(super) incident: Vec<(&'static str, String)>,
@@ -72,6 +72,8 @@ impl Gate {
             self.incident.iter_mut().take(1).for_each(|(_, harm)| harm.insert_str(0, &format!("with {label}, ")));
         }
         for (condition, change) in gate::conditions(baseline, other) {
+            let is_shared = change == Change::Inconclusive && baseline.conditions.is_some();
+            self.fails_already |= is_shared && condition.verdict == Verdict::Fail;
             let json = json!({ "condition": condition, "change": change, "variant": label });
             self.conditions.push(Finding { change, text: format!("in {label}, {}", condition.describe()), json });
         }
