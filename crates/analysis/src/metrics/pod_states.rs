@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use language::layout::Layout;
 use models::cluster::PodState;
-use models::place::{NodeId, RegionId, ZoneId};
+use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::world::World;
 use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
@@ -39,6 +39,9 @@ struct Counts {
 /// The samples so far. Only the changes are kept.
 #[derive(Default)]
 pub(crate) struct PodHistory {
+    /// The replica set, place and state of each pod at the latest sample, and the place and state of each node.
+    pods: Vec<(usize, Option<Place>, PodState)>,
+    nodes: Vec<(Place, &'static str)>,
     latest: BTreeMap<Holder, Counts>,
     changes: Vec<(Time, Holder, Counts)>,
 }
@@ -51,16 +54,25 @@ impl PodHistory {
     }
 
     pub(crate) fn sample(&mut self, layout: &Layout<'_>, world: &World, now: Time) {
+        let pods = || {
+            world.placed_pods().map(|(set, _, place, state)| {
+                (usize::from(set.0), place, if state == PodState::Queueing { PodState::Ready } else { state })
+            })
+        };
+        // Most samples find no change, and comparing costs much less than counting.
+        if pods().eq(self.pods.iter().copied()) && world.node_states().eq(self.nodes.iter().copied()) {
+            return;
+        }
+        (self.pods, self.nodes) = (pods().collect(), world.node_states().collect());
         let mut counts: BTreeMap<_, _> = self.latest.keys().map(|holder| (*holder, Counts::default())).collect();
-        for (place, state) in world.node_states() {
+        for &(place, state) in &self.nodes {
             counts.entry(Holder::Node(place.region.0, place.zone.0, place.node)).or_default().node = state;
         }
         let services = &layout.scenario.services;
         let is_first = Vec::from_iter(
             layout.pods.iter().map(|set| set.version == services[usize::from(set.service.0)].first_version()),
         );
-        for (set, _, place, state) in world.placed_pods() {
-            let set = usize::from(set.0);
+        for &(set, place, state) in &self.pods {
             let add = |counts: &mut Counts| match state {
                 PodState::Ready | PodState::Queueing if is_first[set] => counts.ready += 1,
                 PodState::Ready | PodState::Queueing => counts.updated += 1,
