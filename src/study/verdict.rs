@@ -1,12 +1,12 @@
 //! Describes the verdict of a sweep or a tuning search, and the configurations that their assessment rejects.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Answer, Limit, Plan, StudyAssessment};
+use gameday_experiments::study::{Answer, Plan, StudyAssessment};
 use reports::answer::Answer as PageAnswer;
 use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::results::Verdict;
-use sim_core::study::{Point, StudyResults};
+use sim_core::study::StudyResults;
 
 use super::Addition;
 use crate::incident_facts::incident_facts;
@@ -23,6 +23,8 @@ pub(crate) struct StudyVerdict {
     rejected: Vec<String>,
     assessments: Vec<Option<Assessment>>,
     answer: Answer,
+    varies_load: bool,
+    misses_limits: Vec<bool>,
 }
 
 impl StudyVerdict {
@@ -39,6 +41,9 @@ impl StudyVerdict {
             },
             Answer::GroupUnacceptable(point) => {
                 format!("{} is not acceptable, and has no acceptable alternative", label(*point))
+            }
+            Answer::AlternativesUntried(point) => {
+                format!("{} is not acceptable, and the design did not try all its alternatives", label(*point))
             }
             Answer::NearLimit(point, limit) => {
                 format!("the interval of {} includes the limit {limit}; add replications", label(*point))
@@ -59,6 +64,8 @@ impl StudyVerdict {
             rejected,
             assessments: assessed.points,
             answer: assessed.answer,
+            varies_load: assessed.varies_load,
+            misses_limits: assessed.misses_limits,
         }
     }
 
@@ -87,12 +94,8 @@ impl StudyVerdict {
     pub(crate) fn addition(&self, subcommand: &'static str, results: &StudyResults, plan: &Plan) -> Addition {
         let rejected = self.listed().map(|sentence| format!("Not passing: {sentence}"));
         let verdicts = Vec::from_iter(self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)));
-        let misses_limit = |point: &Point| {
-            let metric = |limit: &Limit| results.metrics.iter().position(|own| *own == limit.metric);
-            plan.limits.iter().any(|limit| metric(limit).is_some_and(|at| !limit.is_met(&point.estimates[at].samples)))
-        };
-        let charted = verdicts.iter().zip(&results.points);
-        let charted = charted.map(|(verdict, point)| if misses_limit(point) { Some(Verdict::Fail) } else { *verdict });
+        let charted = verdicts.iter().zip(&self.misses_limits);
+        let charted = charted.map(|(verdict, misses)| if *misses { Some(Verdict::Fail) } else { *verdict });
         // Without checks and limits, every configuration is inconclusive, which is not worth a chart.
         let charted = Vec::from_iter(charted.filter(|_| self.has_checks() || !plan.limits.is_empty()));
         Addition {
@@ -146,7 +149,7 @@ impl StudyVerdict {
         for (label, verdict) in labels.into_iter().filter(|(_, own)| count(*own) > 0) {
             answer.number(label, &count(verdict).to_string(), &format!("of {all} configurations"));
         }
-        let (text, point) = self.next_step(results, plan);
+        let (text, point) = self.next_step(results);
         let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
         let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
         let mut text = text.to_owned();
@@ -161,16 +164,14 @@ impl StudyVerdict {
     /// The configuration that the verdict is about, or else the first.
     fn deciding(&self) -> usize {
         match self.answer {
-            Answer::Recommended(point) | Answer::GroupUnacceptable(point) | Answer::NearLimit(point, _) => point,
+            Answer::Recommended(point) | Answer::NearLimit(point, _) => point,
+            Answer::GroupUnacceptable(point) | Answer::AlternativesUntried(point) => point,
             _ => 0,
         }
     }
 
     /// The next step, and the configuration whose options it needs.
-    fn next_step(&self, results: &StudyResults, plan: &Plan) -> (&'static str, Option<usize>) {
-        // The lightest load or the mildest fault always wins, but nobody can choose it.
-        let mut settings = plan.points.iter().flat_map(|point| &point.levels).flat_map(|level| &level.settings);
-        let varies_test = settings.any(|own| own.starts_with("workloads") || own.starts_with("faults"));
+    fn next_step(&self, results: &StudyResults) -> (&'static str, Option<usize>) {
         let needs_replications =
             |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
         let is_unproven =
@@ -178,6 +179,9 @@ impl StudyVerdict {
         match self.answer {
             Answer::GroupUnacceptable(point) => {
                 ("To find a fix, run `gameday advise` with the same scenario and:", Some(point))
+            }
+            Answer::AlternativesUntried(_) => {
+                ("Repeat it with the full design, or only with the load and the faults that you expect.", None)
             }
             Answer::NearLimit(..) => ("Repeat it with more replications (--reps).", None),
             Answer::Recommended(_) if !self.has_checks() => {
@@ -189,7 +193,8 @@ impl StudyVerdict {
             Answer::Recommended(point) if self.verdict != Verdict::Pass => {
                 ("To see what is undecided, run `gameday run` with the same scenario and:", Some(point))
             }
-            Answer::Recommended(_) if varies_test || results.winners.len() != 1 => {
+            // The lightest load or the mildest fault always wins, but nobody can choose it.
+            Answer::Recommended(_) if self.varies_load || results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
             Answer::Recommended(_) if results.winners[0].rivals.iter().any(is_unproven) => (

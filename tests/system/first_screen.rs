@@ -121,6 +121,38 @@ fn a_sweep_of_sizes_fails_if_none_passes_at_one_of_its_loads() {
 }
 
 #[test]
+fn no_sweep_passes_on_its_lightest_load() {
+    let scratch = Scratch::new("first-screen-designs", "api.ron", OVERLOADED);
+    for (options, verdict) in [
+        ("--param params.load=40/s,400/s", "fail"),
+        ("--param params.load=40/s,400/s --param services.api.replicas=2,3", "fail"),
+        ("--param params.load=40/s,400/s --param services.api.replicas=2,12", "pass"),
+        ("--param services.api.replicas=2,3 --param params.load=40/s,400/s --design one-at-a-time", "inconclusive"),
+        ("--param services.api.replicas=2..5:4 --param params.load=40/s..400/s:5 --design lhs:4", "inconclusive"),
+        ("--param params.load=40/s..400/s:5 --design lhs:4", "fail"),
+        ("--param params.outage=1ms,20s --param services.api.replicas=2,3", "fail"),
+        // The timeout of the clients is a choice, so one good value is enough.
+        ("--param params.timeout=1ms,1s", "pass"),
+    ] {
+        let command = format!("sweep api.ron {options} --reps 2 --no-report");
+        let (_, output) = scratch.code_and_output(&Vec::from_iter(command.split(' ')));
+        assert!(output.contains(&format!("Verdict: {verdict};")), "{options}\n{output}");
+    }
+}
+
+const OVERLOADED: &str = r#"Scenario(
+    name: "API",
+    params: { "load": "40/s", "outage": "1ms", "timeout": "1s" },
+    duration: "1min",
+    services: { "api": (replicas: 2, cores: 1, endpoints: { "get": [Work("20ms")] }) },
+    workloads: {
+        "users": (to: "api", rate: Param("load"), arrivals: Deterministic, policies: [Timeout(Param("timeout"))]),
+    },
+    faults: [(what: Pause, target: (service: "api"), when: At("20s"), lasts: Param("outage"))],
+    expect: [(slo: "users", good: "99%", within: "1s")],
+)"#;
+
+#[test]
 fn a_sweep_a_test_and_a_comparison_name_the_cause_of_their_incident() {
     let fault = r#"faults: [(what: Pause, target: (service: "api"), when: At("1min"), lasts: "1min")],"#;
     let scratch = Scratch::new("first-screen-incident", "api.ron", &api("", fault));

@@ -11,7 +11,7 @@ use language::layout::Layout;
 use models::world::World;
 use sim_core::sim::Observer;
 
-use crate::assessment::Evidence;
+use crate::assessment::{Evidence, load_hash};
 use crate::cell::{Cell, strip_checksum, with_checksum};
 use crate::run::{self, Finished};
 use crate::{Progress, metrics};
@@ -58,7 +58,11 @@ impl RunRecord {
         replication: u32,
     ) -> RunRecord {
         let (values, evidence) = match &finished.overload {
-            Some(message) => (Vec::new(), Evidence::incomplete(message.clone())),
+            Some(message) => {
+                let mut evidence = Evidence::incomplete(message.clone());
+                evidence.load = load_hash(layout.scenario);
+                (Vec::new(), evidence)
+            }
             None => {
                 let values = metrics::metrics(layout, &finished.replication);
                 let evidence = Evidence::new(layout, inputs, &finished.replication, &values);

@@ -26,6 +26,7 @@ use sim_core::condition::{self, Condition, ConditionKind};
 use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
+pub(crate) use self::evidence::load_hash;
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
 pub use self::unknown_ranges::{End, break_even};

@@ -122,7 +122,7 @@ pub(super) fn is_rejected(assessment: &Assessment) -> bool {
 }
 
 /// Whether the metrics of `point` meet the study's limits (`subject_to`).
-fn meets_limits(plan: &Plan, point: &Point) -> bool {
+pub(super) fn meets_limits(plan: &Plan, point: &Point) -> bool {
     plan.limits.iter().all(|limit| match &point.estimates[plan.index_of(&limit.metric)] {
         Estimate { samples, mean, .. } if samples.is_empty() => limit.excess(*mean) <= 0.0,
         Estimate { samples, .. } => limit.excess_over(samples) <= 0.0,
