@@ -1,6 +1,7 @@
-//! Writes text in the fonts of a painter. Each glyph is rasterised once for a chart, and then copied.
+//! Writes text in the fonts of a painter. Each glyph is rasterised once for all charts, and then copied.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use rustybuzz::ttf_parser::{GlyphId, OutlineBuilder};
 use rustybuzz::{Direction, Face, ShapePlan, UnicodeBuffer, script};
@@ -12,13 +13,13 @@ use crate::palette::Color;
 /// The number of positions within a pixel at which a glyph can start, in each direction.
 const PHASES: f32 = 4.0;
 
-pub(crate) struct Font {
+struct Font {
     face: Face<'static>,
     plan: ShapePlan,
 }
 
 impl Font {
-    pub(crate) fn new(bytes: &'static [u8]) -> Font {
+    fn new(bytes: &'static [u8]) -> Font {
         let face = Face::from_slice(bytes, 0).expect("the file is a font");
         Font { plan: ShapePlan::new(&face, Direction::LeftToRight, Some(script::LATIN), None, &[]), face }
     }
@@ -34,18 +35,20 @@ pub(crate) struct Text {
     pub(crate) is_bold: bool,
 }
 
-pub(crate) struct Glyphs<'a> {
-    fonts: &'a [Font; 2],
+/// The fonts of a painter, which the threads that paint charts share.
+pub(crate) struct Glyphs {
+    /// The regular and the bold font.
+    fonts: [Font; 2],
     /// The glyphs so far, by their number, weight, size and position within a pixel. A space has no stencil.
-    stencils: BTreeMap<[u32; 5], Option<Stencil>>,
+    stencils: Mutex<BTreeMap<[u32; 5], Option<Arc<Stencil>>>>,
 }
 
-impl Glyphs<'_> {
-    pub(crate) fn new(fonts: &[Font; 2]) -> Glyphs<'_> {
-        Glyphs { fonts, stencils: BTreeMap::new() }
+impl Glyphs {
+    pub(crate) fn new(fonts: [&'static [u8]; 2]) -> Glyphs {
+        Glyphs { fonts: fonts.map(Font::new), stencils: Mutex::default() }
     }
 
-    pub(crate) fn write(&mut self, text: &Text, color: Color, canvas: &mut Canvas) {
+    pub(crate) fn write(&self, text: &Text, color: Color, canvas: &mut Canvas) {
         let Font { face, plan } = &self.fonts[usize::from(text.is_bold)];
         let mut buffer = UnicodeBuffer::new();
         buffer.push_str(&text.words);
@@ -60,9 +63,10 @@ impl Glyphs<'_> {
             let [x, y] = origin.map(|own| (own * PHASES).round() / PHASES);
             let phase = Point::from_xy(x - x.floor(), y - y.floor());
             let key = [glyph.glyph_id, text.is_bold.into(), text.size.to_bits(), phase.x.to_bits(), phase.y.to_bits()];
-            let draw = || stencil(face, GlyphId(glyph.glyph_id as u16), scale, phase);
-            if let Some(stencil) = self.stencils.entry(key).or_insert_with(draw) {
-                canvas.stamp(stencil, (x.floor() as i32, y.floor() as i32), color);
+            let draw = || stencil(face, GlyphId(glyph.glyph_id as u16), scale, phase).map(Arc::new);
+            let known = self.stencils.lock().expect("drawing does not panic").entry(key).or_insert_with(draw).clone();
+            if let Some(stencil) = known {
+                canvas.stamp(&stencil, (x.floor() as i32, y.floor() as i32), color);
             }
             pen += position.x_advance as f32 * scale;
         }

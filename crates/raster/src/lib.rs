@@ -10,12 +10,11 @@ mod shapes;
 
 use png::{ColorType, Compression, Encoder, Filter};
 
-use self::glyphs::Font;
+use self::glyphs::Glyphs;
 
 /// Paints charts in one family of fonts.
 pub struct Painter {
-    /// The regular and the bold font.
-    fonts: [Font; 2],
+    glyphs: Glyphs,
 }
 
 impl Painter {
@@ -25,12 +24,12 @@ impl Painter {
     ///
     /// If either is not a font.
     pub fn new(fonts: [&'static [u8]; 2]) -> Painter {
-        Painter { fonts: fonts.map(Font::new) }
+        Painter { glyphs: Glyphs::new(fonts) }
     }
 
     /// The PNG file of `svg`, with `zoom` pixels for each of its own. Returns `None` if it has anything that a chart lacks.
     pub fn png(&self, svg: &str, zoom: f32) -> Option<Vec<u8>> {
-        let canvas = shapes::paint(svg, zoom, &self.fonts)?;
+        let canvas = shapes::paint(svg, zoom, &self.glyphs)?;
         let mut file = Vec::new();
         let mut encoder = Encoder::new(&mut file, canvas.width as u32, canvas.height as u32);
         encoder.set_color(ColorType::Indexed);

@@ -4,7 +4,7 @@ use roxmltree::{Document, Node};
 use tiny_skia::{PathBuilder, Point};
 
 use crate::canvas::{Canvas, Stencil};
-use crate::glyphs::{Font, Glyphs, Text};
+use crate::glyphs::{Glyphs, Text};
 use crate::palette::Color;
 
 /// The attributes that are painted. An element with any other is not of a chart.
@@ -15,23 +15,22 @@ const ATTRIBUTES: &str = "x y width height cx cy r points fill stroke stroke-wid
 const SMOOTH_CORNERS_MAX: usize = 64;
 
 /// Paints a chart with `zoom` pixels per SVG pixel. Returns `None` if `svg` is not a chart.
-pub(crate) fn paint(svg: &str, zoom: f32, fonts: &[Font; 2]) -> Option<Canvas> {
+pub(crate) fn paint(svg: &str, zoom: f32, glyphs: &Glyphs) -> Option<Canvas> {
     let document = Document::parse(svg).ok()?;
     let root = document.root_element();
     let [width, height] = [number(root, "width")?, number(root, "height")?].map(|size| (size * zoom).round() as usize);
     let drawn_width: f32 = root.attribute("viewBox")?.strip_prefix("0 0 ")?.split(' ').next()?.parse().ok()?;
     let scale = zoom * number(root, "width")? / drawn_width;
     let mut canvas = Canvas::white(width, height);
-    let mut glyphs = Glyphs::new(fonts);
     for element in root.children().filter(Node::is_element) {
         let is_known = element.attributes().all(|own| ATTRIBUTES.split(' ').any(|known| known == own.name()));
-        is_known.then(|| paint_element(element, scale, &mut canvas, &mut glyphs))??;
+        is_known.then(|| paint_element(element, scale, &mut canvas, glyphs))??;
     }
     Some(canvas)
 }
 
 /// Paints one element, whose lengths are multiplied by `scale`.
-fn paint_element(element: Node<'_, '_>, scale: f32, canvas: &mut Canvas, glyphs: &mut Glyphs<'_>) -> Option<()> {
+fn paint_element(element: Node<'_, '_>, scale: f32, canvas: &mut Canvas, glyphs: &Glyphs) -> Option<()> {
     let length = |name| Some(number(element, name)? * scale);
     let point = |x, y| Some(Point::from_xy(length(x)?, length(y)?));
     let points = || -> Option<Vec<Point>> {
