@@ -11,7 +11,6 @@ use sim_core::SimDuration;
 
 use crate::inputs::Inputs;
 use crate::schema::{Scenario, Service, Unknown, UnknownRange};
-use crate::text::Source;
 use crate::unknown_values::modulo_shards;
 
 /// A real start-up can be this many times as fast or as slow as is typical of its runtime.
@@ -71,12 +70,11 @@ pub fn startup_limit(service: &Service) -> f64 {
     })
 }
 
-pub(crate) fn of(scenario: &Scenario, inputs: &Inputs, source: &Source) -> IndexMap<String, Unknown> {
+pub(crate) fn of(scenario: &Scenario, inputs: &Inputs, tree: &Item) -> IndexMap<String, Unknown> {
     let has_events = !(scenario.faults.is_empty() && scenario.actions.is_empty() && scenario.releases.is_empty());
     if !has_events && scenario.pipelines.is_empty() && !scenario.services.values().any(|own| scenario.is_scaled(own)) {
         return IndexMap::new();
     }
-    let tree = Item::parse(source).unwrap_or_default();
     let guessed = |field: [&'static str; 2]| {
         let written = tree.all("services").iter().filter(move |own| own.at(&field).is_some_and(Item::has_guess));
         written.filter_map(|own| scenario.services.get_key_value(&own.name))

@@ -76,9 +76,11 @@ impl Loaded {
     /// Fills in the defaults of a valid `scenario`.
     fn new(mut scenario: Scenario, mut inputs: Inputs, source: &Source) -> Loaded {
         scenario.fill_in();
-        let guesses = source.guesses();
-        if !guesses.is_empty() {
-            inputs.extensions.guessed = guessed_unknowns::of(&scenario, &inputs, source);
+        let tree = source.tree_with_guesses();
+        let marked = tree.iter().flat_map(|tree| source.marked_lines_of(tree));
+        let guesses = Vec::from_iter(marked.map(|marked| marked.guess));
+        if let Some(tree) = tree.filter(|_| !guesses.is_empty()) {
+            inputs.extensions.guessed = guessed_unknowns::of(&scenario, &inputs, &tree);
         }
         Loaded { scenario, inputs, text: source.text().to_owned(), guesses }
     }
