@@ -7,7 +7,7 @@
 //! [`Recordings::read`] adds a file of any supported format. [`Recordings::calibrate`] starts from a scenario, which
 //! can be imported, written by hand or empty. It replaces guesses and whatever the traces contradict, validates the
 //! result on a part of the recording that it did not fit, and stores the verdict in the scenario. See
-//! `docs/guides/calibration.md` for usage and `docs/import/inference.md` for the method.
+//! `docs/guides/calibration.md` for usage and `docs/reference/import/inference.md` for the method.
 //!
 //! # Example
 //!

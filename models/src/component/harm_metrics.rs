@@ -1,7 +1,7 @@
 //! Lets a component declare which of its metrics indicate harm: damage that fails no request, such as a backlog.
 //!
 //! The declarations only name [readings](super::Settings::readings). The rules that turn them into incidents are the
-//! same for all components; see docs/harm.md.
+//! same for all components; see docs/reference/incidents.md.
 
 use sim_core::harm::Harm;
 

@@ -1,4 +1,4 @@
-//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/harm.md gives the rules.
+//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/reference/incidents.md gives the rules.
 
 mod backlog;
 pub(super) mod blocked_operations;

@@ -1,6 +1,6 @@
 //! The table of known products, `products.txt`: how to recognise each, and where it takes its settings from.
 //!
-//! `docs/import/applications.md` describes the format.
+//! `docs/reference/import/applications.md` describes the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn every_product_entry_is_consistent_and_uses_documented_keys() {
-        let documentation = include_str!("../../../../docs/import/applications.md");
+        let documentation = include_str!("../../../../docs/reference/import/applications.md");
         for product in products() {
             assert_eq!(product.engine().is_some(), product.role().is_some_and(Role::is_store), "{}", product.name);
             assert_eq!(product.has("threads"), product.has("startup"), "{}", product.name);

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! An address does not say how often it is used. Addresses in a service registry are not seen, nor are those in source
-//! code that the importer cannot find. `docs/import/calls.md` lists the rules.
+//! code that the importer cannot find. `docs/reference/import/calls.md` lists the rules.
 
 mod address_resolution;
 mod address_setting_names;

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Source: nginx 1.31. The defaults of 1.29.7, which keep upstream connections open, apply only if the image is at
-//! least that new. `docs/import/nginx.md` lists what is modelled and what is reported.
+//! least that new. `docs/reference/import/nginx.md` lists what is modelled and what is reported.
 
 mod cache;
 mod directive_usage;

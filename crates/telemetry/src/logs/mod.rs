@@ -1,4 +1,4 @@
-//! Reads access logs. `docs/import/logs.md` lists the formats, and the field and unit that each value comes from.
+//! Reads access logs. `docs/reference/import/logs.md` lists the formats, and the field and unit that each value comes from.
 
 mod backend_names;
 mod duplicates;

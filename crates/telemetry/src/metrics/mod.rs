@@ -2,7 +2,7 @@
 //!
 //! Each series is classified as it is read, and only those about requests or CPU time are kept. A query then splits the
 //! families by service, removes duplicates, and chooses one family for the rate and one for the latency.
-//! `docs/import/metrics.md` lists the families and labels.
+//! `docs/reference/import/metrics.md` lists the families and labels.
 //!
 //! Not read: gauges other than a machine's cores, exemplars, the protobuf exposition format and OTLP metrics.
 

@@ -1,7 +1,7 @@
 //! Reads distributed traces.
 //!
 //! The reader of each format (`otlp`, `jaeger`, `zipkin`) fills a `convert::RawSpan`, whose attributes are then
-//! interpreted in the same way for all. `docs/import/traces.md` lists the attributes and limits.
+//! interpreted in the same way for all. `docs/reference/import/traces.md` lists the attributes and limits.
 
 mod attributes;
 mod callee_address;

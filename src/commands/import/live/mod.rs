@@ -1,4 +1,4 @@
-//! Fetches telemetry from servers into a folder, which the import then reads like any other. See docs/import/live.md.
+//! Fetches telemetry from servers into a folder, which the import then reads like any other. See docs/reference/import/live.md.
 
 mod jaeger;
 mod prometheus;

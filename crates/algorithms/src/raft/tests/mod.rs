@@ -97,7 +97,7 @@ fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     );
 }
 
-/// Searches for each deliberate bug, and prints the table in docs/raft.md. Environment variables set the number of
+/// Searches for each deliberate bug, and prints the table in docs/reference/raft.md. Environment variables set the number of
 /// searches per bug (`HUNTS`), the first seed (`SEED`) and the maximum trials per search (`TRIALS`).
 #[test]
 #[ignore = "takes minutes"]

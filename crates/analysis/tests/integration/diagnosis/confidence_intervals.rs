@@ -2,7 +2,7 @@
 //! depend on those intervals.
 //!
 //! `GAMEDAY_COVERAGE=100 cargo test --release -p gameday-analysis latency_intervals_cover -- --nocapture` runs
-//! every case with 100 seeds and prints the table of docs/statistics.md.
+//! every case with 100 seeds and prints the table of docs/reference/statistics.md.
 
 use sim_core::results::{Results, Verdict};
 
