@@ -214,6 +214,9 @@ impl Criteria {
     }
 
     /// Lists the checks and kinds of harm that the candidate with index `point` makes worse than the baseline.
+    ///
+    /// For permanent harm, such as lost writes, any rise beyond [`INDIFFERENCE`] counts. Other harm must also be
+    /// significant or large: see [`increases`].
     fn side_effects(&self, runner: &Runner<'_>, point: usize, gain: f64) -> Vec<Reason> {
         let metrics = &runner.configs.plan.metrics;
         let shift = |name: String, metric: usize, before: &[f64], after: &[f64]| Shift {
