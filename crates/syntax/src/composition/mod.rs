@@ -1,5 +1,5 @@
 //! Composes one flat scenario from files that extend each other, and from their defaults, parameters, environments and
-//! experiments. docs/guides/composition.md has the rules.
+//! experiments. docs/reference/composition.md has the rules.
 //!
 //! `extends` reads the files as layers, `merge` combines them, and `difference` computes a layer from its result. The
 //! rest of gameday sees only the flat text, whose diagnostics point into the files.
