@@ -36,6 +36,10 @@ use crate::chaos::{ClockSkew, Hits, Side, Target};
 use crate::world::{Event, Fact, World};
 
 /// A Raft consensus group, such as an etcd cluster.
+///
+/// Limitations: only `Partition` and `Latency` affect the messages between members, and each message gets the mean
+/// delay. Slow machines are not modelled. A replacement member keeps its predecessor's name and location, and the
+/// transfer of a large snapshot takes no extra time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftGroup {

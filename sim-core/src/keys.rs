@@ -15,6 +15,8 @@ use crate::zipf::Zipf;
 use crate::{SettingsError, forward_check};
 
 /// Key distribution: which key each request uses. Keys are numbered from 1.
+///
+/// Limitations: the popularity of keys changes over time only in the ways that these distributions provide.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Keys {

@@ -11,7 +11,7 @@
 //! rates, become placeholders marked `// guess`. Only [`layout`], which imports folders, does I/O.
 //!
 //! The `measured` crate replaces placeholders with values from telemetry. See `docs/guides/import.md` for usage and
-//! `docs/limitations.md` for what is not modelled.
+//! `docs/reference/import/` for what is not modelled.
 //!
 //! `RUST_LOG=import=debug` shows the decisions of the heuristics. Events have only names, locations and rules: never
 //! the value of a variable, an address or other file content, any of which can be a secret.

@@ -10,7 +10,7 @@
 //! detectors, and [`sampling`] and [`logs`] model the loss of traces and log lines.
 //!
 //! The crate does no I/O and reads no clock: callers pass the time. See `docs/guides/alert-testing.md` for usage and
-//! `docs/limitations.md` for what is not modelled.
+//! `docs/reference/monitoring.md` for what is not modelled.
 //!
 //! # Example
 //!

@@ -50,6 +50,8 @@ impl Logs {
 
 strategies! {
     /// Log shipper: forwards log lines, and drops those over its limit.
+    ///
+    /// Limitations: replicas do not share a shipper. Disk buffering and log rotation are not modelled.
     pub enum Shipper: Settings {
         /// Per-service rate limit of systemd-journald: accepts `burst` lines per `interval` and drops the rest.
         Journald(Journald),

@@ -16,6 +16,8 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
 /// Bandwidth limit: messages share a rate-limited link with a finite buffer.
+///
+/// Limitations: all messages have the same size, and senders do not slow down before the link is saturated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bandwidth {

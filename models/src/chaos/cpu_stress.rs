@@ -15,6 +15,9 @@ use crate::service::Effect;
 use crate::world::World;
 
 /// CPU stress: another process takes this percentage of the CPU, as in `CpuStress("50%")`.
+///
+/// Limitations: only the target pods slow down, not their neighbours on the node. The stressor's own usage is not added
+/// to the CPU metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct CpuStress(pub Ratio);

@@ -13,6 +13,8 @@ use super::{Disrupt, Hits, Injection, Settings};
 use crate::world::World;
 
 /// Closes all connections to the target pods: those of persistent clients, pools, `upstreams` and `connection`.
+///
+/// Limitations: requests in flight are not reset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Disconnect {}

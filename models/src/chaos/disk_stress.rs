@@ -14,6 +14,8 @@ use crate::service::Effect;
 use crate::world::World;
 
 /// Slow disks: I/O waits (`Sleep` steps) take longer by this factor, as in `DiskStress(10.0)`.
+///
+/// Limitations: waits that have already started keep their length.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct DiskStress(pub f64);

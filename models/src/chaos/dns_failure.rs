@@ -16,6 +16,9 @@ use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
 /// DNS failure: new calls fail because the service name does not resolve.
+///
+/// Limitations: connection pools are not affected, nor are clients that keep their addresses with `resolve`. The DNS
+/// caches of nodes are modelled only if `cluster.api.dns` is set.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DnsFailure {

@@ -16,6 +16,8 @@ use super::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::world::World;
 
 /// Request duplication: this percentage of requests is delivered twice, as in `Duplication("10%")`.
+///
+/// Limitations: responses are not duplicated.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Duplication(pub Ratio);

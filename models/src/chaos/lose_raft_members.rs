@@ -23,6 +23,8 @@ pub struct LoseMembers {
 }
 
 /// The state of a Raft member's disk after its machine fails.
+///
+/// Limitations: silent corruption, such as flipped bits and misdirected writes, is not modelled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Disk {
     /// All synced writes survive, which covers everything that the member acknowledged.

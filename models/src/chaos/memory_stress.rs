@@ -13,6 +13,8 @@ use crate::service::Effect;
 use crate::world::World;
 
 /// Memory stress: another process takes this much memory in each target pod, as in `MemoryStress("300MiB")`.
+///
+/// Limitations: the service must declare its `memory`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct MemoryStress(pub Bytes);

@@ -17,6 +17,8 @@ use crate::service::Effect;
 use crate::world::World;
 
 /// Process pause: suspends the target pods' processes until the fault ends.
+///
+/// Limitations: the paused process's timeouts on its own downstream calls keep running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pause {}

@@ -13,6 +13,8 @@ use crate::world::World;
 
 /// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
 /// `Sleep` steps do too.
+///
+/// Limitations: work that has already started keeps its speed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);

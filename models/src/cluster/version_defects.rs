@@ -39,6 +39,9 @@ pub struct Defects {
 }
 
 /// A memory leak. The container is OOM-killed when its memory use exceeds the limit.
+///
+/// Limitations: memory use is compared with the limit only when a request completes, so an idle replica that is out of
+/// memory survives until then.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Leak {

@@ -21,6 +21,8 @@ use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration, forward_check
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 
 /// A full mesh: each replica that uses it keeps one thread per peer.
+///
+/// Limitations: the cost and the loss of gossip messages are not modelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Mesh {

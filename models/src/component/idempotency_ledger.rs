@@ -25,6 +25,9 @@ use super::{
 };
 
 /// Idempotency keys: records completed operations so that retries do not repeat them.
+///
+/// Limitations: a ledger has no location and never fails. It has one idempotency key per client request, so two
+/// operations of one request need separate ledgers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Ledger {

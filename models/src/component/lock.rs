@@ -24,6 +24,9 @@ use super::{
 };
 
 /// A mutex or semaphore that limits how many requests run the nested steps concurrently.
+///
+/// Limitations: there is no read-write mode, and the session does not expire while the holder is still in the nested
+/// steps. Use the locks of a `Store` to model leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Lock {

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 /// The location of a component that is reached over the network. If either field is set, every use also takes the
 /// network's round trip to this location. Otherwise only faults add latency.
+///
+/// Limitations: a component is in one region and fails as a whole. It fails over between zones instantly. The round
+/// trip comes before the operation, so a request that times out never takes effect and causes no duplicate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Cores, SettingsError, SimDuration, Time};
 
 /// Warm-up of a new process, such as JIT compilation in a JVM: requests need more CPU time at first.
+///
+/// Limitations: the slowdown falls with time, not with the number of requests. A real JIT compiler warms up more slowly
+/// if slow start holds back its traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

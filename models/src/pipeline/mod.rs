@@ -35,6 +35,10 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SettingsError, SimDuration, forward_check};
 
 /// A job of a CI/CD pipeline, modelled on GitHub Actions.
+///
+/// Limitations: steps within a job, matrix builds and manual re-runs are not modelled. `if` supports only the `needs`
+/// context, and no functions that return strings. A job runs no real test: `catches` is a probability. To test a
+/// version on a smaller system, add a service as in the scenario `staging`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Job {

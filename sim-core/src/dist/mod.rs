@@ -21,6 +21,9 @@ use crate::time::SimDuration;
 use crate::{SettingsError, forward_check};
 
 /// Probability distribution of a duration.
+///
+/// Limitations: each duration is drawn independently of all others. To keep the correlation between real service times,
+/// replay them from a log with `RecordedWork`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Distribution {

@@ -28,6 +28,8 @@ use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFu
 use crate::support::validation::refuse;
 
 /// Consistent hashing: requests with the same key go to the same replica.
+///
+/// Limitations: the hash function is gameday's own, so a key does not map to the same replica as in a real proxy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ConsistentHash {

@@ -11,6 +11,9 @@ use super::earliest_deadline_first::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Weighted round robin with Envoy's earliest-deadline-first ordering.
+///
+/// Limitations: the schedule starts at the beginning of its cycle, whereas Envoy starts at a random position. Replicas
+/// join and leave the running schedule, whereas Envoy rebuilds it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeadlineRoundRobin {}

@@ -15,6 +15,8 @@ use super::min_tree::MinTree;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 
 /// Weighted round robin with HAProxy's ordering.
+///
+/// Limitations: a replica whose weight changes is removed and added again, whereas HAProxy repositions it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FastWeightedRoundRobin {}

@@ -13,6 +13,8 @@ use super::load_buckets::Levels;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 
 /// Join-Idle-Queue: picks an idle replica, or a weighted random one if none is idle.
+///
+/// Limitations: the balancer learns without any delay that a replica is idle.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct JoinIdleQueue {}

@@ -23,6 +23,10 @@ use crate::place::{Place, RegionId, ZoneId};
 const OVERPROVISIONING: u32 = 140;
 
 /// Same-zone (topology-aware) routing: how calls prefer replicas near the caller.
+///
+/// Limitations: Kubernetes' `PreferSameNode` and `topology-mode: Auto`, and Istio's `distribute`, `failoverPriority`
+/// and order of regions are not modelled. All callers share one view of ejections and of calls in flight. The capacity
+/// warning of `gameday check` assumes that load spreads over all zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Locality {

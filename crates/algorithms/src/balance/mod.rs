@@ -316,6 +316,10 @@ pub trait Settings {
 
 crate::plugin::open_strategies! {
     /// The load-balancing algorithm that distributes calls over a service's replicas.
+    ///
+    /// Limitations: `RoundRobin`, `PeakEwma`, `CacheAware` and `BestModel` ignore the weights of groups, and a run
+    /// warns about that. A custom balancer that does not implement `Balance::duplicate` shares its state between
+    /// shards, versions and copies of a simulation.
     pub enum Balancer: Settings {
         /// Weighted random: picks a replica with probability proportional to its weight.
         Random(Random),

@@ -25,6 +25,8 @@ const WINDOW_MAX: u32 = 1_000_000;
 
 /// Automatic model selection. A multi-armed bandit learns which of a `Balance` step's alternative calls most often
 /// returns a correct response in time.
+///
+/// Limitations: it selects among models that are already deployed. Training and hyperparameter search are not modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -19,6 +19,8 @@ use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 use crate::support::validation::refuse;
 
 /// Prefix-cache-aware routing: picks the replica with the longest matching prompt prefix, unless load is unbalanced.
+///
+/// Limitations: the router never forgets old prompts, and does not break ties in the same order as SGLang.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CacheAware {

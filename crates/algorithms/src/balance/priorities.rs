@@ -22,6 +22,9 @@ use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follow
 use crate::support::validation::refuse;
 
 /// Envoy priority levels: fails over between regions in priority order. A second balancer picks the replica.
+///
+/// Limitations: only outlier detection makes a replica unhealthy. An unready replica is not counted in its level at
+/// all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Priorities {

@@ -20,6 +20,10 @@ use sim_core::{Draw, SettingsError, SimDuration, forward_check};
 use crate::support::validation::refuse;
 
 /// A proxy in front of a service, with connection limits, a request queue and active health checks as in HAProxy 2.6.
+///
+/// Limitations: HAProxy's `option abortonclose`, `option httpchk`, `minconn` and queue priorities are not modelled.
+/// With `hold`, the queue has no length limit. With `maxconn` as well, the proxy still sends a held request whose
+/// client has given up, which Knative's activator drops. Connection pools do not pass through the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Proxy {

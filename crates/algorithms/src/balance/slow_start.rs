@@ -18,6 +18,9 @@ const STEPS: u32 = 100;
 
 /// Slow start, as in Envoy 1.31 and Istio 1.28: the load balancer gives a newly ready replica a small share of traffic
 /// and raises it gradually.
+///
+/// Limitations: the weight rises in 100 steps. `PeakEwma`, `Adaptive`, `JoinIdleQueue`, `ConsistentHash`, `CacheAware`
+/// and `PowerOfChoices(sampling: Ring)` do not support slow start.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -34,6 +34,9 @@ use crate::place::RegionId;
 use crate::support::validation::refuse;
 
 /// Load balancing by the lowest weighted score over CPU, memory, latency, errors and connections.
+///
+/// Limitations: this algorithm is specific to gameday, so no real load balancer has been compared with it. It knows the
+/// latency between regions exactly.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Adaptive {

@@ -28,12 +28,17 @@ pub enum Caller {
 }
 
 /// How each replica of a service treats the connections that it accepts.
+///
+/// Limitations: a server releases the connections of a client on a lost node at once, whereas a real one keeps them
+/// until a timeout. A paused server still closes idle and old connections on time, and pools and persistent clients
+/// notice that even behind a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ServerConnections {
     /// Time without requests after which the server closes a connection. An HTTP/1.1 request is reset if it is sent
-    /// before the client has learnt of the close. Default: none. Upstream: Node.js `keepAliveTimeout` (5s), gRPC
+    /// before the client has learnt of the close. That race lasts one mean round trip. In a real system, delays such as
+    /// a busy event loop make it longer. Default: none. Upstream: Node.js `keepAliveTimeout` (5s), gRPC
     /// `MAX_CONNECTION_IDLE`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<SimDuration>,
@@ -51,8 +56,9 @@ pub struct ServerConnections {
     pub max_age_grace: Option<SimDuration>,
     /// Maximum number of connections per replica, counting both client and upstream connections. At the limit, the
     /// replica closes an idle HTTP/1.1 client connection. If there is none, it refuses new clients, and calls that need
-    /// a new upstream connection fail with status 500. Default: unlimited. Upstream: nginx `worker_connections` times
-    /// `worker_processes`.
+    /// a new upstream connection fail with status 500. Probes and the replica's own pools do not count. Closing an idle
+    /// connection never resets a request. nginx starts to close them earlier, when a sixteenth of its connections is
+    /// left. Default: unlimited. Upstream: nginx `worker_connections` times `worker_processes`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worker_connections: Option<u32>,
 }
@@ -75,6 +81,10 @@ impl ServerConnections {
 }
 
 /// The protocol of a client's connections.
+///
+/// Limitations: gRPC's `pick_first` waits for the connect timeout before it tries the next address; with Happy
+/// Eyeballs, a real client waits 250ms. Each attempt to reconnect is started by a call, so a client with rare calls can
+/// recover earlier than a real one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum HttpProtocol {
@@ -91,6 +101,10 @@ pub enum HttpProtocol {
 }
 
 /// Whether load balancing selects a replica once per connection or for each request.
+///
+/// Limitations: with L4, the service's `balancer`, `health` and `outliers` also see the requests on open connections,
+/// which a real L4 balancer does not. They still affect only new connections. L4 cannot be combined with
+/// `proxy.maxconn`, `proxy.hold`, or a database with several shards or read replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum BalancingLayer {
@@ -102,6 +116,11 @@ pub enum BalancingLayer {
 }
 
 /// How a client learns the addresses of a service's replicas.
+///
+/// Limitations: a client that resolves addresses itself bypasses the service's load balancer, including its `outliers`,
+/// its `routing` and a canary's traffic weight. `gameday check` warns about that. If a lookup fails, the client keeps
+/// its addresses, which Java does not. The address of a deleted pod is never reused, and always times out. With L7 and
+/// `Watch`, every call needs a DNS lookup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum NameResolution {
@@ -131,6 +150,9 @@ pub enum ReuseOrder {
 }
 
 /// HTTP/2 keepalive pings, by which a client detects a dead connection while it has requests in flight.
+///
+/// Limitations: a gRPC server accepts pings at any rate. A real one closes the connection if they exceed its keepalive
+/// policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -149,6 +171,10 @@ impl Default for KeepalivePing {
 }
 
 /// The connections that a client keeps to a service. Each calling replica or workload client has its own.
+///
+/// Limitations: the CPU cost of TLS, HTTP/2 flow control, head-of-line blocking, the accept queue and port exhaustion
+/// are not modelled. A replica has one set of connections per service, whereas nginx and Envoy have one per worker. No
+/// client resends a reset HTTP/1.1 request by itself, as nginx and Go do for idempotent methods: add a `Retry` policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -177,7 +203,8 @@ pub struct ClientConnections {
     pub keepalive: Option<u32>,
     /// Which idle HTTP/1.1 connection is reused. Default: Lifo.
     pub reuse: ReuseOrder,
-    /// Number of HTTP/2 or gRPC connections that requests use in turn, as with a pool of gRPC channels. Default: 1.
+    /// Number of HTTP/2 or gRPC connections that requests use in turn, as with a pool of gRPC channels. Calls avoid a
+    /// connection that has failed, whereas a simple pool of channels keeps using it. Default: 1.
     pub min_connections: u32,
     /// Maximum connections to the service, or to each replica with L7. When all are busy, requests queue in the client.
     /// Default: `min_connections` for Grpc, otherwise unlimited. Upstream: Go `MaxConnsPerHost`.

@@ -22,6 +22,9 @@ const BACKOFF_FACTOR: u64 = 3;
 const BACKOFF_MAX: SimDuration = SimDuration::from_secs(300);
 
 /// A GitOps controller, such as Argo CD or Flux. It applies commits, and reverts manual changes to the service.
+///
+/// Limitations: a sync takes no time and never fails. Sync waves, hooks, windows, pruning and outages of Git are not
+/// modelled. Each service is an application of its own, with its own backoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -37,6 +40,9 @@ pub struct GitOps {
 }
 
 /// When a GitOps controller reverts changes that were made in the cluster.
+///
+/// Limitations: polls and `Every` happen at multiples of their interval, without jitter. Flux can restart its interval
+/// after a commit, and then reverts a change later than here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -50,6 +56,9 @@ pub enum SelfHeal {
 }
 
 /// How an operator changes a service that a GitOps controller manages.
+///
+/// Limitations: a suspended controller never resumes. A committed `Set` with `lasts` is reverted without waiting for a
+/// poll.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

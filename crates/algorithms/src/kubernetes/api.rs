@@ -29,6 +29,10 @@ const SEATS_MAX: f64 = 10.0;
 const OBJECTS_PER_SEAT: f64 = 100.0;
 
 /// The Kubernetes API servers: their capacity, and the load on them from the rest of the cluster.
+///
+/// Limitations: bulk API traffic is modelled as a continuous flow, and only requests whose own outcome matters are
+/// simulated one by one. The model omits fairness between the clients of a priority level, differences between API
+/// servers, reads such as those of autoscalers, and the burst of list requests after an API server recovers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ApiSettings {
@@ -44,8 +48,10 @@ pub struct ApiSettings {
     /// The maximum time that a request is queued before it is rejected. In Kubernetes, this is a quarter of
     /// `--request-timeout`. Default: 15s.
     pub patience: SimDuration,
-    /// Whether API Priority and Fairness gives nodes, controllers and other clients separate queues and seats.
-    /// Default: true. Upstream: Kubernetes `--enable-priority-and-fairness`.
+    /// Whether API Priority and Fairness gives nodes, controllers and other clients separate queues and seats. API
+    /// server memory is not modelled. In a real cluster, large lists can exhaust it before the concurrency limit, which
+    /// removes this isolation (KEP-3157). Set false to approximate that case. Default: true. Upstream: Kubernetes
+    /// `--enable-priority-and-fairness`.
     pub priorities: bool,
     /// The number of nodes in the cluster in addition to those of the scenario. Default: 0.
     pub other_nodes: u32,

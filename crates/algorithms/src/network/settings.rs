@@ -19,6 +19,9 @@ use super::City;
 use crate::support::validation::refuse;
 
 /// A region: a group of nearby availability zones.
+///
+/// Limitations: latencies are measured for 13 cities (AWS, year to April 2022). New York and Toronto use the values of
+/// Ashburn and Montreal. Those of all other cities are estimated from the distance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Region {
@@ -36,6 +39,10 @@ impl Default for Region {
 }
 
 /// Network settings: one-way latencies, jitter and packet loss.
+///
+/// Limitations: messages do not delay each other: there is no bandwidth limit or congestion, except under a `Bandwidth`
+/// fault. Message order within a connection, TCP congestion control and fast retransmit are not modelled. A TLS
+/// handshake takes time only on a connection that `upstreams` or `connection` declares.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkSettings {
@@ -51,7 +58,8 @@ pub struct NetworkSettings {
     /// latency. Default: 0%.
     pub jitter: Ratio,
     /// Packet loss: the percentage of transmissions that are lost. As in TCP, a message is retransmitted after 200 ms
-    /// plus one round trip, then with exponential backoff. Default: 0%.
+    /// plus one round trip, then with exponential backoff. A call ends as `Lost` only when TCP gives up, after many
+    /// minutes. Default: 0%.
     pub loss: Ratio,
 }
 

@@ -51,6 +51,10 @@ impl ErrorDetail {
 }
 
 /// A class of errors that a policy selects, as in Envoy's `retry_on` and nginx's `proxy_next_upstream`.
+///
+/// Limitations: a DNS failure is `NoReplica` and an expired certificate is `ConnectFailure`, so a policy cannot tell
+/// them from other such failures. Requests have no method, so a retry that nginx limits to idempotent methods applies
+/// to every request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -107,6 +111,9 @@ pub fn validate_status(status: u16) -> Result<(), SettingsError> {
 }
 
 /// The HTTP statuses of a service's failed responses. Callers can use `retry_on` to choose which statuses they retry.
+///
+/// Limitations: the only statuses are 429 and 500 to 599. gRPC status codes are not modelled, and no metric counts by
+/// status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -20,6 +20,8 @@ use crate::outcome::Outcome;
 use crate::support::validation::refuse;
 
 /// Adaptive timeout: a multiple of a recent latency percentile.
+///
+/// Limitations: all calling replicas of a service share one estimate. The percentile has a precision of 1%.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AdaptiveTimeout {

@@ -32,6 +32,8 @@ use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
 use crate::support::validation::refuse;
 
 /// Circuit breaker, as in resilience4j: fails calls immediately while a service has too many failed or slow calls.
+///
+/// Limitations: the breaker becomes half-open only on a call, never on a timer. Its state cannot be forced manually.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CircuitBreaker {

@@ -24,6 +24,9 @@ use crate::outcome::Outcome;
 use crate::support::validation::refuse;
 
 /// Bulkhead: limits concurrent calls, and queues or rejects the rest.
+///
+/// Limitations: with `connect_time`, connections never close, and a call waits for its own new connection even if
+/// another is freed first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Bulkhead {

@@ -20,6 +20,9 @@ use crate::outcome::Outcome;
 use crate::support::validation::refuse;
 
 /// Hedged requests: sends further attempts of a slow call, and uses the first successful response.
+///
+/// Limitations: an attempt that has started is not cancelled, and gRPC's throttling is not modelled, so hedging can
+/// overload a service that is near its capacity. All kinds of failure are treated alike.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Hedge {

@@ -333,6 +333,10 @@ pub trait Settings {
 
 crate::plugin::open_strategies! {
     /// A resilience policy on a call. Policies are listed outermost first.
+    ///
+    /// Limitations: a restarted replica keeps the policy state that it had before, such as an open circuit breaker. All
+    /// clients of a workload share the state of its policies; only the `users` of a closed workload can be distinct
+    /// clients.
     pub enum CallPolicy: Settings {
         /// Fails the call with `timeout` after a duration. The replica is not notified and keeps working.
         Timeout(Timeout),

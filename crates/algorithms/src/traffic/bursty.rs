@@ -18,6 +18,8 @@ use super::{Arrive, BuildContext, Settings, clock};
 use crate::support::validation::refuse;
 
 /// Bursty arrivals: a Markov-modulated Poisson process with the workload's rate as its mean.
+///
+/// Limitations: the phases follow a fixed cycle, not a random order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bursty {

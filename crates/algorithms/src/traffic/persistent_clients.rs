@@ -13,6 +13,9 @@ use crate::metric_spec::{Kind, Reading};
 use crate::support::validation::refuse;
 
 /// Persistent connections: each client stays connected to one replica, and reconnects if it is disconnected.
+///
+/// Limitations: the connections carry no messages, so model those with a separate workload that has a `rate`. A
+/// partition prevents new connections, but does not close existing ones.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Clients {

@@ -23,6 +23,9 @@ use super::rate_curve::{Curve, Factor, Knot, Term};
 use crate::support::validation::refuse;
 
 /// A rate profile: the request rate over time.
+///
+/// Limitations: a wave is approximated by 256 linear pieces per period, with an error of at most 0.0075% of its
+/// amplitude.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Profile {

@@ -14,6 +14,8 @@ use super::{Scenario, Target};
 use crate::text::{Path, Segment};
 
 /// An operator action: a manual intervention during the run, such as scaling a service or changing a setting.
+///
+/// Limitations: operators make no mistakes. Write a partial or misdirected action as a separate action.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Action {

@@ -242,6 +242,9 @@ impl Target {
 
 /// A steady-state hypothesis: a condition that is checked throughout the run. It sets either a minimum success rate for
 /// a workload, or a minimum number of ready replicas for a service.
+///
+/// Limitations: a failure is attributed to the active injections, or else to the last one that ended less than 1min
+/// earlier. An injection counts as undetected if the check was already failing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SteadyState {

@@ -25,7 +25,9 @@ pub struct Cluster {
     /// Control plane model, which sets the delay between a controller's decision and its effect. Default: Instant.
     pub control_plane: ControlPlane,
     /// Whether each region is a separate cluster with these settings, and so has its own control plane. Each group of
-    /// replicas and each node pool must then be in one region. Default: false, one cluster across all regions.
+    /// replicas and each node pool must then be in one region. The clusters share one scheduler queue and one cluster
+    /// autoscaler, and `api` is not supported. A release needs a separate service in each region. An operator action on
+    /// several regions waits for all their control planes. Default: false, one cluster across all regions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub per_region: bool,
     /// Capacity of the API server, which controllers, kubelets and DNS servers depend on. If omitted, its capacity is
@@ -79,6 +81,10 @@ impl Cluster {
 }
 
 /// Control plane model: how long a controller's decision takes to have an effect.
+///
+/// Limitations: the control plane does not run on the scenario's nodes. A run that loses half of the nodes with the
+/// label `node-role.kubernetes.io/control-plane` at once is therefore inconclusive, unless one of its faults hits the
+/// control plane's members.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum ControlPlane {
@@ -93,6 +99,11 @@ pub enum ControlPlane {
 
 /// The pod template of a service: resource requests and limits, scheduling constraints, startup and termination.
 /// Resources, startup and the preStop hook are those of the main container, which runs the service's endpoints.
+///
+/// Limitations: pods share a saturated node in exact proportion to their CPU requests. QoS classes, the coarser weights
+/// of cgroup v2, the static CPU manager and system daemons are not modelled. Unlike in Kubernetes, a pod without `cpu`
+/// requests one core per worker. Pod-level resources, ephemeral containers and postStart hooks, such as Istio's
+/// `holdApplicationUntilProxyStarts`, are not modelled.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Pod {
@@ -101,7 +112,8 @@ pub struct Pod {
     /// Kubernetes `resources.requests.cpu`.
     pub cpu: Option<Cores>,
     /// CPU limit, in cores. Threads run at full speed until the pod has used this fraction of a 100ms period, and are
-    /// then throttled until the next. Default: no limit. Upstream: Kubernetes `resources.limits.cpu`.
+    /// then throttled until the next. The period cannot be changed. CFS burst, and the slice of the quota that each
+    /// core keeps, are not modelled. Default: no limit. Upstream: Kubernetes `resources.limits.cpu`.
     pub cpu_limit: Option<Cores>,
     /// Memory request, in bytes with a unit. Default: the service's `memory.limit`, if set. Upstream: Kubernetes
     /// `resources.requests.memory`.
@@ -129,20 +141,24 @@ pub struct Pod {
     pub apart: Vec<Neighbour>,
     /// Image pull time: from assignment to a node until the image is available. Default: 0s.
     pub pull: Option<Distribution>,
-    /// Startup time: from container start until the process accepts connections. Default: 0s.
+    /// Startup time: from container start until the process accepts connections. It depends on `cpu_limit` and on the
+    /// node's load only with `startup_busy`. Default: 0s.
     pub startup: Option<Distribution>,
     /// Whether startup is CPU work, such as class loading. It then keeps the pod's cores busy for `startup`, and takes
-    /// longer if a CPU limit below one core or a saturated node holds it back. Default: false.
+    /// longer if a CPU limit below one core or a saturated node holds it back. A pod with a CPU limit, shared cores or
+    /// a shared node starts on the whole cores that it requests. Any other pod uses all its workers. Default: false.
     pub startup_busy: bool,
     /// Warm-up after each start, such as JIT compilation: `(slowdown: 4, duration: "2min")`. The pods that exist at
     /// time zero are warm. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warm_up: Option<ProcessWarmUp>,
     /// Startup dependencies: services that must be reachable when startup finishes. Otherwise the process exits and is
-    /// restarted with backoff (CrashLoopBackOff). Default: none.
+    /// restarted with backoff (CrashLoopBackOff). This check ignores DNS failures, and is not repeated once the
+    /// container has started. Default: none.
     pub needs: Vec<String>,
     /// Whether the container waits to start until the services in `needs` are available, as with a waiting init
-    /// container. Default: false.
+    /// container. The container waits at every start, whereas Docker Compose waits only on a manual start. Default:
+    /// false.
     pub waits: bool,
     /// Whether a main container that has exited stays down until its pod is replaced. Default: false. Upstream: Docker
     /// Compose `restart: "no"`, which is its default.
@@ -261,6 +277,10 @@ impl Probes {
 }
 
 /// A node pool: a group of identical nodes.
+///
+/// Limitations: node-pressure eviction has only a hard memory threshold, without soft thresholds or disk pressure. A
+/// node that runs out of memory between two checks loses a container up to 10s late, and does not stall first. A node
+/// that is reclaimed or scaled down loses its pods at once.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodePool {
@@ -297,7 +317,8 @@ pub struct NodePool {
     /// Reserved instances: nodes that are billed for the whole run, whether or not they are running. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reserved: Option<Reserved>,
-    /// Maximum number of nodes that the cloud provider can supply for this pool (quota or stock). Default: unlimited.
+    /// Maximum number of nodes that the cloud provider can supply for this pool (quota or stock). The limit is for the
+    /// whole pool, not per zone. Use the `CapacityLoss` fault to approximate other tenants. Default: unlimited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<u32>,
     /// Minimum and maximum pool size for the Cluster Autoscaler. If omitted, the pool is not autoscaled.

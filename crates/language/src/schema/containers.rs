@@ -21,6 +21,11 @@ const FACTOR: u64 = 4;
 const THREADS_DEFAULT: u32 = 2;
 
 /// A sidecar or init container. It has its own requests, limits, probes and restart backoff. Follows Kubernetes 1.34.
+///
+/// Limitations: the CPU weights of containers are flat, not nested within their pod. The main container gets the weight
+/// of its idle sidecars, and a proxy with background use splits its weight equally between that and requests. Faults
+/// reach a sidecar only while the main container runs. No fault targets an init container, and `gameday search` targets
+/// only main containers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -46,10 +51,12 @@ pub struct PodContainer {
     pub usage: ContainerUsage,
     /// CPU time per request. Setting it makes the container a proxy, as in a service mesh. Each request passes through
     /// the proxy before it reaches the main container, and fails if the proxy is not listening. Probes bypass the
-    /// proxy. Default: none.
+    /// proxy. The proxy works once on each incoming request. Its work for outgoing calls, and its own routing, retries
+    /// and timeouts, are not modelled. When it exits, callers get a reset. Default: none.
     pub work: Option<Distribution>,
     /// Services that the main container calls through this sidecar, as through the Cloud SQL Auth Proxy. New calls to
-    /// them are refused while the sidecar does not listen. Default: none.
+    /// them are refused while the sidecar does not listen. Calls in flight and pooled connections survive the sidecar's
+    /// exit. Brokers, caches and locks are reached without it. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub egress: Vec<String>,
     /// Number of requests that a proxy works on at once. Others wait in its queue. Requires `work`. Default: 2.

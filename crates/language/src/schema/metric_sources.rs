@@ -21,6 +21,9 @@ pub(crate) const SOURCES: Setting<Vec<MetricSource>> = Setting::new(
 );
 
 /// How an autoscaler reads a metric, such as one trigger of KEDA.
+///
+/// Limitations: a query takes no time, so the autoscaler does not notice that its source is slow. A run with a `Slow`
+/// or `Latency` fault on the source is therefore inconclusive. Use `Pause` to test queries that time out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -220,16 +220,19 @@ pub struct Service {
     pub regions: Vec<String>,
     /// Groups of replicas with different settings, instead of `replicas`.
     pub groups: Vec<Group>,
-    /// Concurrency limit: the number of requests that each replica processes at once, or `None` for no limit. Default:
-    /// 4.
+    /// Concurrency limit: the number of requests that each replica processes at once, or `None` for no limit. A replica
+    /// is only a set of workers and a queue. Garbage collection is not modelled; approximate it with `Pause` faults.
+    /// Default: 4.
     pub workers: Option<u32>,
     /// CPU cores that the requests of each replica share. If omitted, each worker runs on its own core, within
-    /// `pod.cpu_limit` and the CPU of its node. Upstream: Go `GOMAXPROCS`.
+    /// `pod.cpu_limit` and the CPU of its node. Threads share the cores evenly and continuously: time slices, context
+    /// switches, scheduling latency and hyper-threading are not modelled. Upstream: Go `GOMAXPROCS`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cores: Option<u32>,
     /// Whether each of the replica's `cores` is an event loop, as in Node.js, asyncio or Redis. It runs one `Work` step
     /// to completion, while the others wait in FIFO order. Without `cores`, there is one loop. `workers` still limits
-    /// the requests in progress. Default: false.
+    /// the requests in progress. The loops of a replica share one queue. Real processes each keep their own
+    /// connections, so their load is less even. Default: false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub event_loop: bool,
     /// Maximum number of requests that wait for a worker, per replica. Further requests are rejected. Default: 1000.
@@ -247,7 +250,8 @@ pub struct Service {
     /// Contention: CPU time added to a request for each request already in progress on the replica. Default: 0s.
     pub contention: SimDuration,
     /// Connection limit per replica (file descriptors or threads), counting persistent clients and requests in
-    /// progress. Further connections are refused. Default: unlimited.
+    /// progress. Further connections are refused. Each concurrent HTTP/2 request counts as one connection. Default:
+    /// unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connections: Option<u32>,
     /// How replicas treat the connections that they accept: idle timeout, stream limit, maximum age and
@@ -284,8 +288,9 @@ pub struct Service {
     /// PodDisruptionBudget (PDB): how many replicas may be unavailable during a node drain. If omitted, there is no
     /// limit. Upstream: Kubernetes `PodDisruptionBudget`.
     pub budget: Option<DisruptionBudget>,
-    /// Whether a drain evicts pods that are not ready even if `budget` is not met. Requires `budget`. Default: false.
-    /// Upstream: Kubernetes `unhealthyPodEvictionPolicy: AlwaysAllow`.
+    /// Whether a drain evicts pods that are not ready even if `budget` is not met. Requires `budget`. It applies only
+    /// to drains: preemption and the Cluster Autoscaler count every pod against its budget. Default: false. Upstream:
+    /// Kubernetes `unhealthyPodEvictionPolicy: AlwaysAllow`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub evict_unready: bool,
     /// Load balancer algorithm that distributes calls over the replicas. Default: RoundRobin.

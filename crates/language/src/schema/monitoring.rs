@@ -26,6 +26,10 @@ const fn days(days: u64) -> SimDuration {
 }
 
 /// Monitoring and alerting: simulated Prometheus and Alertmanager, configured with their own file formats.
+///
+/// Limitations: a scrape reads the current state without sending a request, so a slow or lossy link does not fail it.
+/// Telemetry has no overhead. All rule groups start at time zero, and the state of alerts is not restored after a
+/// restart.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Monitoring {
@@ -33,7 +37,9 @@ pub struct Monitoring {
     /// An entry of several lines is the text of a rule file. Upstream: Prometheus `rule_files`.
     pub rules: Vec<String>,
     /// Path of the Alertmanager configuration file, relative to the scenario. If omitted, all alerts go to one
-    /// receiver, `on-call`, grouped by alert name.
+    /// receiver, `on-call`, grouped by alert name. Clustering, time intervals, message templates, quoted label names
+    /// and the expiry of the notification log are not modelled. Receivers are always reachable, and no alert is lost in
+    /// transit.
     pub alertmanager: Option<String>,
     /// Alertmanager silences. A silenced alert still fires, but sends no notification. Default: none.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -10,6 +10,9 @@ use sim_core::Distribution;
 use super::{Scenario, Version};
 
 /// A CI/CD pipeline, modelled on GitHub Actions. Each push starts a run of its jobs.
+///
+/// Limitations: there is one branch. If it holds several defects, a push behaves like the newest one. A deployment
+/// counts as failed only if it is rolled back or an operator replaces it, not if a later push corrects it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pipeline {
@@ -41,6 +44,8 @@ pub struct Team {
 }
 
 /// Rework: a team corrects a defective change and pushes it again.
+///
+/// Limitations: only defects are reworked. A change whose run fails on a flaky job waits for the next push.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

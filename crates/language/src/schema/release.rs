@@ -53,6 +53,9 @@ pub struct Release {
 
 /// A version of a service, described by its differences from the service's definition. A name with no other fields
 /// rolls back to the earlier version of that name, as `kubectl rollout undo` does.
+///
+/// Limitations: all versions of a service have the same memory limit. A root cause that mentions probes describes those
+/// of the first version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Version {

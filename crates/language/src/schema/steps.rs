@@ -12,6 +12,8 @@ use super::one;
 use crate::text;
 
 /// One step of an endpoint. A request runs the endpoint's steps in order.
+///
+/// Limitations: a downstream call runs to completion even if its response is no longer needed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Step {
@@ -118,6 +120,9 @@ pub enum Step {
 /// Load balancing with failover across different services, as in an `upstream` of nginx 1.31. Each call stands for one
 /// server. Unlike in a fallback, a response from another server does not count as degraded. Within a service, steps
 /// with the same servers, `balancer` and `health` share their balancing and health state, and so do all replicas.
+///
+/// Limitations: all servers of a step have the same `health` settings. If no server is available, the root cause names
+/// the first one. The capacity warning of `gameday check` ignores these calls.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

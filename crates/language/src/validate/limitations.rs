@@ -1,4 +1,4 @@
-//! Detects the entries of docs/limitations.md that can turn a failure into a pass in this scenario.
+//! Detects the limitations of the models that can turn a failure into a pass in this scenario.
 
 use models::chaos::Disruption;
 use models::component::Component;

@@ -18,6 +18,8 @@ use super::policy::{Decide, Policy};
 const SECOND: SimDuration = SimDuration::from_secs(1);
 
 /// Tail sampling: a collector buffers each trace, then decides whether to keep it.
+///
+/// Limitations: there is one collector. It has no decision cache, and no attribute-based or composite policies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tail {

@@ -16,6 +16,10 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};
 
 /// Distributed tracing: which requests are sampled.
+///
+/// Limitations: there are no sampling rules per service, and no span is lost in transit. The trace context does not
+/// pass through queues, and `tracestate` is never extended. A replica that starts a call after its caller gave up
+/// produces no telemetry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Tracing {

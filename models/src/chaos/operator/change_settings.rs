@@ -27,6 +27,8 @@ use crate::service::Shedding;
 use crate::world::World;
 
 /// Configuration push: changes settings at run time, everywhere at once or in stages.
+///
+/// Limitations: after a change of `workers`, the metrics `utilisation` and `cpu` still refer to the number in the file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Set {

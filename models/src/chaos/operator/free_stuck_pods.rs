@@ -15,6 +15,9 @@ use crate::world::World;
 /// Adds the taint `node.kubernetes.io/out-of-service` to the target nodes that are down. Their pods are evicted, and
 /// force-deleted within 20s once the node is marked unreachable. Volumes are detached at once. A node that returns
 /// loses the taint.
+///
+/// Limitations: without `nodes`, a lost node leaves the cluster with its pod, so it cannot be tainted after
+/// `ForceDeletePods`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

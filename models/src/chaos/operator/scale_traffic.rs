@@ -20,6 +20,9 @@ use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Setting
 use crate::world::World;
 
 /// Scales a workload's traffic up or down.
+///
+/// Limitations: above 100%, the extra requests are correlated with the original ones. Over many seconds, the standard
+/// deviation of the request count at n times the load grows by n instead of the square root of n.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Load {

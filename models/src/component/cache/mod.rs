@@ -43,6 +43,10 @@ use super::{
 };
 
 /// A cache of responses, keyed by request key. On a miss, the nested steps fetch the response.
+///
+/// Limitations: entries are keyed by the request's key alone, so each kind of response needs its own cache. They do not
+/// count towards the memory of their process. A `shared` cache stores a response in no time, and does so even while an
+/// `Errors` fault fails its reads.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cache {
@@ -80,7 +84,8 @@ pub struct Cache {
     pub location: Location,
     /// Service whose memory holds a `shared` cache, such as a Memcached Deployment. The whole cache is emptied when a
     /// process of that service exits, unless the service hosts a database and another replica of the same shard is up.
-    /// Using the cache does not call the service; add a `Call` step for that. Default: no service.
+    /// Using the cache does not call the service; add a `Call` step for that. Losing one shard of that service also
+    /// empties the whole cache. Default: no service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
     /// How long a request waits for a `shared` cache that is slow or unreachable. Default: 1s.
@@ -91,7 +96,8 @@ pub struct Cache {
     /// a miss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub required: bool,
-    /// Cache warming: the number of most popular keys that are preloaded into a new or flushed cache. Default: 0.
+    /// Cache warming: the number of most popular keys that are preloaded into a new or flushed cache. Preloading takes
+    /// no time and does not load the origin, so use `preloaded` to test a cold cache. Default: 0.
     #[serde(default)]
     pub warm: u64,
     /// The number of most popular keys that are in the cache when the run starts. Unlike `warm`, they do not return after
@@ -111,8 +117,9 @@ pub struct Cache {
     /// Upstream: nginx `proxy_cache_background_update`.
     #[serde(default = "yes")]
     pub background_update: bool,
-    /// How long after expiry an entry is still served if the fetch fails. Default: 0s.
-    /// Upstream: HTTP Cache-Control `stale-if-error`.
+    /// How long after expiry an entry is still served if the fetch fails. Every kind of failure counts, as in RFC 5861.
+    /// Since 1.19.3, nginx ignores that header for an error status, unless `proxy_cache_use_stale` lists the status.
+    /// Default: 0s. Upstream: HTTP Cache-Control `stale-if-error`.
     #[serde(default)]
     pub stale_if_error: SimDuration,
     /// Negative caching: how long a failed fetch is cached. Requests for the key fail immediately during that time.

@@ -23,6 +23,9 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 /// Backup schedule and restore settings of a database.
+///
+/// Limitations: backups are always full, and either restore completely or fail. A restore does not reset the number of
+/// records to that of the restored point in time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Backup {

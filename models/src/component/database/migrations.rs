@@ -19,6 +19,9 @@ use super::{Data, Due};
 use crate::component::{AccessContext, Env};
 
 /// A database schema migration that runs before the pods of a new version start.
+///
+/// Limitations: a migration has no contract phase, and its schema does not affect other services that use the database.
+/// It locks the whole database, not one table. With `lock_timeout`, it tries again until it succeeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Migration {

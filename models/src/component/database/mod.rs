@@ -75,6 +75,11 @@ impl CopyId {
 }
 
 /// A sharded, replicated database whose data is hosted by the replicas of a service.
+///
+/// Limitations: stored values are not modelled, only which replicas have each write. Transactions have no isolation
+/// levels and no `SELECT FOR UPDATE`. Of the network faults, only `Partition` affects replication, and `gameday check`
+/// warns about the others. A shard that loses all its disks continues empty if it has no backup. With a backup, it
+/// fails requests until a `Restore`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Database {

@@ -20,6 +20,10 @@ use super::CopyId;
 use super::log_replication::Position;
 
 /// Persistence: the data that a replica still has after its process restarts, as in Redis 7.0.
+///
+/// Limitations: snapshots, and the full sync after a restart, take no time. All replicas of a shard take their
+/// snapshots together. `appendfsync everysec` is not modelled. A restarted leader also rolls back the followers that it
+/// cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

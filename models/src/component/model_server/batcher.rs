@@ -23,6 +23,9 @@ use super::runtime::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A model that serves requests in batches, modelled on Triton's dynamic batcher.
+///
+/// Limitations: requests that are batches themselves, have different shapes or have their own timeouts are not
+/// modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Batcher {
@@ -43,7 +46,8 @@ pub struct Batcher {
     /// Upstream: Triton `instance_group.count`.
     #[serde(default = "one::<usize>")]
     pub instances: usize,
-    /// Number of GPUs that the model uses per replica. With 0, it runs on the CPU. Default: 1.
+    /// Number of GPUs that the model uses per replica. With 0, it runs on the CPU. A `cpu_limit` then slows it down
+    /// evenly, and it does not compete for its node's cores. Default: 1.
     #[serde(default = "one::<u32>")]
     pub gpus: u32,
     /// Name of the `Gpus` component that the model shares with other models. Default: dedicated GPUs.

@@ -26,6 +26,10 @@ use sim_core::{SettingsError, SimDuration};
 use super::scheduler::Step;
 
 /// GPU type.
+///
+/// Limitations: step times are fitted to Vidur's measurements, and match 70 of 71 combinations of model and GPU count
+/// within 20%. The A40's all-reduce time is estimated, not measured. Overhead between steps is ignored, except for the
+/// CPU's preparation of the next one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Gpu {
     /// NVIDIA A40, 48 GB.

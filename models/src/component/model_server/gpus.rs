@@ -28,6 +28,9 @@ use crate::component::{
 
 /// The GPUs of each replica, shared by several models and scheduled as in Ollama. A model selects them by name, as in
 /// `on: "gpus"`.
+///
+/// Limitations: loading a model does not slow down the others, and is never cancelled. The 20% of memory that Ollama
+/// leaves free, the delay in releasing GPU memory and partial offloading to host memory are not modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Gpus {

@@ -15,6 +15,10 @@ use super::scheduler::{Limits, Policy, Request, Step};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A large language model (LLM) served on the GPUs of each replica, modelled on vLLM.
+///
+/// Limitations: responses are not streamed: a caller receives the complete response, and the time to first token is a
+/// metric. The model omits speculative decoding, adapters, image inputs, sliding-window attention, multiple layer
+/// groups, and the offloading and transfer of the KV cache.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Llm {

@@ -92,6 +92,10 @@ const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(250);
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
 
 /// A client-side connection pool, modelled on HikariCP. By default, each replica has its own.
+///
+/// Limitations: the parallel calls of a request share the connection that it holds. An idle connection to a lost node
+/// is discarded at once, without the time that HikariCP needs to detect it. Keepalives on idle connections, and a
+/// thread's preference for its previous connection, are not modelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pool {
@@ -134,6 +138,10 @@ pub struct Pool {
 }
 
 /// A connection pooler between services and a database, modelled on PgBouncer.
+///
+/// Limitations: per-user pools, limits across databases, the reset query after a session and client authentication are
+/// not modelled. Connections to a lost node are kept, as in PgBouncer without `tcp_user_timeout`. Two components that
+/// connect to one database do not share `max_db_connections`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PgBouncer {

@@ -30,6 +30,10 @@ use self::runtime::Messages;
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 
 /// A message queue, modelled on RabbitMQ 4.1 and, with a `visibility_timeout`, on Amazon SQS (API 2012-11-05).
+///
+/// Limitations: the broker has no throughput limit, and keeps its messages through an outage. Dead letters are counted,
+/// but cannot be consumed. RabbitMQ's heartbeat timeout is fixed at 60s, and does not apply to a consumer whose node is
+/// lost during a graceful shutdown. `consumer_timeout` is not modelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Queue {
@@ -37,7 +41,8 @@ pub struct Queue {
     pub to: String,
     /// Maximum number of unacknowledged messages per consumer. To keep a consumer busy, set this to at least its number
     /// of workers. Messages that have no worker yet wait in the consumer's memory, whatever the size of its service's
-    /// `queue`. 0 means unlimited, or 2,000 for a quorum queue. Default: 1. Upstream: RabbitMQ `prefetch_count`.
+    /// `queue`. 0 means unlimited, or 2,000 for a quorum queue. Waiting messages take places in the replica's queue,
+    /// and can fill it so that its requests are rejected. Default: 1. Upstream: RabbitMQ `prefetch_count`.
     #[serde(default = "one")]
     pub prefetch: u32,
     /// Delay before a failed message is redelivered. RabbitMQ uses 0s. Default: 1s; with a `visibility_timeout`, the
@@ -79,8 +84,8 @@ pub struct Queue {
     #[serde(default)]
     pub queue_type: QueueType,
     /// Whether messages with the same request key form a group that is processed in order, one at a time. A message
-    /// that is in flight or has failed blocks its own group and no other. Default: false.
-    /// Upstream: SQS `FifoQueue` and `MessageGroupId`.
+    /// that is in flight or has failed blocks its own group and no other. Messages are not deduplicated. Default:
+    /// false. Upstream: SQS `FifoQueue` and `MessageGroupId`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fifo: bool,
     /// Location of the broker. Default: replicated across the zones of the first region that publishes to it.

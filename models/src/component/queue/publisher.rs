@@ -21,6 +21,8 @@ use crate::component::{AccessContext, Admission, Env, Kind, Reading};
 
 /// Behaviour of publishers while the broker is slow or unreachable. By default, a request waits until the broker
 /// confirms its message.
+///
+/// Limitations: a buffer uses no memory, and is not flushed at shutdown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -46,6 +46,11 @@ use super::{
 use crate::consensus::{ConsensusGroup, RaftGroup};
 
 /// A key-value store replicated with Raft, modelled on etcd 3.4.
+///
+/// Limitations: a store has unlimited capacity. Value sizes, range queries, transactions and watches are not modelled.
+/// After a leader fails, a client retries its write safely, unless the leader is stalled on its disk. In etcd, the
+/// write times out after 7s in both cases, and the application must decide whether to retry. Among equally near
+/// members, a client avoids one that is stalled on its disk, whereas etcd clients use round robin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Store {

@@ -19,6 +19,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
 
 /// Partition assignment strategy of a consumer group.
+///
+/// Limitations: for consumers with different subscriptions, the sticky assignors only approximate Kafka's balancing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Assignor {
     /// Gives each consumer a contiguous range of partitions. Upstream: Kafka `RangeAssignor`.

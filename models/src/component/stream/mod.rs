@@ -39,6 +39,10 @@ use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, S
 
 /// A partitioned log read by one consumer group, modelled on Kafka 4.0 with the classic group protocol. A consumer
 /// processes as many partitions at once as it has `workers`; a plain poll loop has `workers: 1`.
+///
+/// Limitations: the broker has no throughput limit, and keeps its records through an outage. The model omits partition
+/// replication, byte-based fetch limits, retention for other consumer groups, static membership, rack awareness and the
+/// latency of protocol messages. It has no transactions, so use a `Ledger` to deduplicate records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Stream {

@@ -46,6 +46,8 @@ const MISMATCH: f64 = 0.001;
 const MIN_REQUESTS: u64 = 20;
 
 /// An A/B test: both versions serve traffic until one has a significantly higher percentage of good requests.
+///
+/// Limitations: business outcomes, and correlation between the requests of one user, are not modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct AbTest {

@@ -57,6 +57,9 @@ pub trait Play {
 
 strategies! {
     /// The multi-armed bandit algorithm that splits traffic between the versions of an A/B test.
+    ///
+    /// Limitations: the only reward is success or failure, and the algorithms assume that a version's success rate is
+    /// constant.
     pub enum Bandit: Play {
         /// Thompson sampling: picks each version with the probability that it is the best.
         Thompson(Thompson),

@@ -20,7 +20,8 @@ use crate::support::validation::refuse;
 pub struct DeployScript {
     /// The time to pull the new image. Default: 30s.
     pub pull: SimDuration,
-    /// The time to take a backup, before any replica is replaced. Default: 1min.
+    /// The time to take a backup, before any replica is replaced. The backup only takes time: nothing is restored from
+    /// it. Default: 1min.
     pub backup: SimDuration,
     /// The maximum number of health checks. The script rolls back if none finds all replicas healthy. Default: 10.
     pub checks: u32,

@@ -108,6 +108,10 @@ pub trait Settings {
 
 crate::plugin::open_strategies! {
     /// The rollout strategy: how a service moves from one version to the next.
+    ///
+    /// Limitations: there are no manual gates, manual promotions, indefinite pauses or paused Deployments. A service
+    /// with several `groups` cannot have releases. While a rollout splits traffic, a pod counts as available only once
+    /// its load balancer knows it, whereas Argo Rollouts counts ready pods.
     pub enum Rollout: Settings {
         /// Kubernetes rolling update: replaces pods gradually, within `max_surge` and `max_unavailable`.
         Rolling(Rolling),

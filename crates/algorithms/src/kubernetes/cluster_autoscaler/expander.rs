@@ -49,6 +49,8 @@ strategies! {
         /// Chooses the pool that needs the fewest new nodes.
         LeastNodes(LeastNodes),
         /// Chooses the pool with the lowest cost per scheduled pod.
+        ///
+        /// Limitations: it has no preference for particular node sizes.
         Price(Price),
         /// Chooses a pool at random.
         Random(Random),

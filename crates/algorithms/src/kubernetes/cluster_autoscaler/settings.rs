@@ -10,6 +10,11 @@ use super::expander::{Expander, LeastWaste};
 use crate::support::validation::refuse;
 
 /// The Kubernetes cluster autoscaler: when nodes are added and removed.
+///
+/// Limitations: the model follows release 1.31, and 1.35 for which nodes can be removed. It omits accelerators,
+/// balancing similar node groups, provisioning for future pods, cluster-wide CPU and memory limits, and local storage
+/// that blocks a scale-down. For pods with volumes, a pool that spans zones acts as one node group per zone, with a
+/// shared size limit and backoff. A real multi-zone node group may add its node in the wrong zone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterAutoscalerSettings {

@@ -26,6 +26,10 @@ use crate::support::validation::refuse;
 pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);
 
 /// The Kubernetes node lifecycle controller: how quickly failed nodes are detected and their pods evicted.
+///
+/// Limitations: lease renewals and node status updates are one signal. The pod garbage collector and the queue of nodes
+/// to taint advance only at each check of node health; the real queue advances every 100ms. Automatic remediation acts
+/// only on nodes that are really down, and a deleted node never registers again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LifecycleSettings {

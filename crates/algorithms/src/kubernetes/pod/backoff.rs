@@ -84,6 +84,9 @@ impl Backoff {
 }
 
 /// CrashLoopBackOff: the delay before the kubelet restarts a container that has exited.
+///
+/// Limitations: a container restarts exactly when its backoff ends. A real kubelet restarts it up to a few seconds
+/// later, when it next syncs the pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct CrashLoopSettings {

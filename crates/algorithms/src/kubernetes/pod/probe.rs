@@ -20,6 +20,9 @@ use super::{ContainerId, Phase, RestartPolicy};
 use crate::support::validation::refuse;
 
 /// A Kubernetes probe: when a container is checked, and how many results change its status.
+///
+/// Limitations: the pods that exist at time zero are ready, and their probes are staggered. Pods that start together
+/// later are probed together. The extra probe that a kubelet runs as soon as a container starts is not modelled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ProbeSettings {

@@ -30,6 +30,9 @@ const WINDOW_MAX: SimDuration = SimDuration::from_secs(3_600);
 
 /// A concurrency autoscaler, modelled on the Knative Pod Autoscaler (KPA) of Knative Serving 1.23. To hold requests at
 /// zero replicas as Knative's activator does, also give the service a `proxy`.
+///
+/// Limitations: Knative's `rps` metric, `activation-scale` and `scale-to-zero-grace-period` are not modelled. With
+/// `groups`, each group sees the concurrency of the whole service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

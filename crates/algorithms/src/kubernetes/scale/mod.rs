@@ -184,6 +184,9 @@ pub enum Need<'a> {
 
 crate::plugin::open_strategies! {
     /// The autoscaler that sets a service's replica count.
+    ///
+    /// Limitations: while a service scales from zero, its requests wait only if it has a `proxy`. Otherwise they fail
+    /// with `NoBackend`.
     pub enum Autoscaler: Settings {
         /// No autoscaling: keeps the configured replica count.
         None(Unscaled),

@@ -85,6 +85,10 @@ impl DefaultSpread {
 }
 
 /// The kube-scheduler configuration: plugins, scheduling queue and preemption.
+///
+/// Limitations: limits on attached volumes, dynamic resources, extenders, scheduling gates, multiple profiles and
+/// per-plugin queueing hints are not modelled. Binding a pod takes no time and never fails. Host ports ignore the host
+/// IP address and the protocol. `matchLabelKeys` can name only the label of the revision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct SchedulerSettings {

@@ -27,6 +27,10 @@ use crate::support::validation::refuse;
 /// A Kubernetes StatefulSet (1.34). Pods have ordinals from 0, and a pod is replaced only after it is gone. A pod on
 /// an unreachable node therefore stays Terminating until the node returns, is deleted or is tainted out-of-service, or
 /// until the pod is force-deleted.
+///
+/// Limitations: callers reach a StatefulSet through its balancer, and cannot address one ordinal. `ordinals.start` is
+/// not modelled. A lost node is powered off, so a force-deleted pod never keeps running on an isolated node (split
+/// brain).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -37,8 +41,8 @@ pub struct StatefulSet {
     /// How a release replaces pods. Default: RollingUpdate. Upstream: Kubernetes `spec.updateStrategy.type`.
     pub update: StatefulUpdate,
     /// The lowest ordinal that a release updates. Pods with a lower ordinal keep the old version, and the release
-    /// pauses once the others are updated. Default: 0. Upstream: Kubernetes
-    /// `spec.updateStrategy.rollingUpdate.partition`.
+    /// pauses once the others are updated. It cannot change during a run, so the release stays paused, and so does a
+    /// pipeline that waits for it. Default: 0. Upstream: Kubernetes `spec.updateStrategy.rollingUpdate.partition`.
     pub partition: u32,
     /// The persistent volume of each pod. Omit it for file storage that any node can mount, such as NFS. Default: none.
     /// Upstream: Kubernetes `spec.volumeClaimTemplates`.
@@ -96,6 +100,11 @@ pub enum StatefulUpdate {
 
 /// A persistent volume that one node at a time can mount (`ReadWriteOnce`). If its node fails, it is detached only 6
 /// minutes after the pod is gone, unless the node returns or is tainted out-of-service.
+///
+/// Limitations: only a StatefulSet has volumes, one per pod, so a Deployment that mounts a PersistentVolumeClaim is not
+/// tied to a zone. A claim is bound when its first pod is scheduled, and is never deleted. Attaching never fails, and
+/// takes the same time even if a pod returns to the same node. The forced detachment after 6 minutes cannot be
+/// disabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -118,6 +127,8 @@ impl VolumeClaim {
 }
 
 /// The nodes that can use a persistent volume.
+///
+/// Limitations: a regional volume can be used in every zone of its region. On GKE, it can be used in only two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum VolumeScope {

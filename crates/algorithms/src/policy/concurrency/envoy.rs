@@ -16,6 +16,8 @@ use super::{Estimate, EstimateSettings, Sample};
 use crate::support::validation::refuse;
 
 /// Envoy's gradient controller: adjusts the limit by comparing current latency with latency without queueing (minRTT).
+///
+/// Limitations: the limit is updated when a call starts or ends, not on a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct EnvoyGradient {

@@ -21,6 +21,8 @@ use super::slru::Segments;
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 
 /// W-TinyLFU: admits a new entry only if it is requested more often than the entry it would evict.
+///
+/// Limitations: the window has a fixed size, whereas Caffeine adapts it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WTinyLfu {

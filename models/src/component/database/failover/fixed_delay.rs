@@ -11,6 +11,8 @@ use sim_core::{RequestRng, SimDuration, Time};
 use super::{Promote, Settings, Verdict, View};
 
 /// Promotes the most up-to-date follower after a fixed delay, for example `After("1min")`.
+///
+/// Limitations: the delay is the same by day and by night. Use `actions` to vary an operator's response time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct After(pub SimDuration);

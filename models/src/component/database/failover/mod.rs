@@ -26,6 +26,9 @@ use super::CopyId;
 
 strategies! {
     /// Failover strategy: how a shard gets a new leader when its leader fails.
+    ///
+    /// Limitations: `Lease` omits Patroni's `synchronous_mode`, failsafe mode, failover priorities and timeline checks.
+    /// No operator action promotes a replica that exceeds `maximum_lag_on_failover`.
     pub enum Failover: Settings {
         /// No automatic failover: the shard waits for its leader to return.
         Manual(Manual),

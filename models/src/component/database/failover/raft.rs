@@ -17,6 +17,8 @@ use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward
 use super::{Promote, Settings, Verdict, View};
 
 /// Failover by Raft election, with these heartbeat and election settings.
+///
+/// Limitations: the election time is sampled from a group of 3 to 9 members, whatever the number of replicas.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Raft(pub gameday_algorithms::raft::Settings);

@@ -29,6 +29,10 @@ use crate::component::database::CopyId;
 
 /// Redis Cluster failover, as in Redis 7.0. Fields are named after the settings in redis.conf. A master that restarts
 /// before the failover keeps its role, with only the data that `persistence` saved.
+///
+/// Limitations: manual failover and replica migration are not modelled. Failure detection ignores network latency, the
+/// expiry of failure reports and simultaneous failures of other nodes. For a cluster of more than 48 nodes, the
+/// detection time is sampled from one of about 48.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RedisCluster {

@@ -28,6 +28,9 @@ use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, Side
 use crate::requests::attribution::{Mechanism, ReplicationLag};
 
 /// Single-leader (primary and standby) replication: one replica accepts all writes.
+///
+/// Limitations: there are no cascading or delayed replicas, and a former leader rewinds its log instantly. Split brain
+/// is not modelled: writes to a former leader fail, as if it had been fenced.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Leader {

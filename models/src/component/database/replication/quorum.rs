@@ -22,6 +22,10 @@ use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
 
 /// Leaderless (Dynamo-style) quorum replication: any replica accepts reads and writes.
+///
+/// Limitations: read repair, key deletion, tombstone expiry and the work that replicas do for each other's requests are
+/// not modelled. Replicas hold whole records, so if you use this to approximate erasure coding, a shard's size and its
+/// copy times are too large.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Quorum {

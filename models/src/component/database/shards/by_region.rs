@@ -12,6 +12,8 @@ use super::range_table::{Layout, Table};
 use super::{Data, Divide, Settings, Shards};
 
 /// Geo-partitioning: keeps each client's data in its home region.
+///
+/// Limitations: clients never change region, and all regions hold the same amount of data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ByRegion {}

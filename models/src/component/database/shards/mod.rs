@@ -33,6 +33,8 @@ pub use unsharded::Whole;
 
 strategies! {
     /// Sharding strategy: how the keys of a database are divided among shards.
+    ///
+    /// Limitations: shards have no weights.
     pub enum Sharding: Settings {
         /// No sharding: every replica has every key.
         Whole(Whole),

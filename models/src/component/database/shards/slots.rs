@@ -17,6 +17,8 @@ use super::range_table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
 
 /// Hash slot sharding, as in Redis Cluster.
+///
+/// Limitations: resharding ignores the 2% threshold below which redis-cli does not rebalance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Slots {

@@ -67,6 +67,9 @@ impl Default for LatencyCheck {
 }
 
 /// A Mann-Whitney U test on the latencies of the two versions, as in Kayenta's canary judge.
+///
+/// Limitations: the test uses every request, from histograms with a resolution of 0.4%. Kayenta compares per-minute
+/// means.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct MannWhitney {

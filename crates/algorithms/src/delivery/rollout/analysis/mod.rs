@@ -25,6 +25,9 @@ use crate::support::validation::refuse;
 
 /// An automated canary analysis, modelled on an Argo Rollouts AnalysisRun: periodic checks, and the limits that decide
 /// the verdict.
+///
+/// Limitations: the first measurement comes after one `interval`, as if that were Argo's `initialDelay`. Each
+/// measurement covers the time since the previous one. If the analysis is inconclusive, the rollout stays stalled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Analysis {

@@ -26,6 +26,8 @@ pub const WEIGHT_MAX: u32 = 100;
 const REPLICAS_MAX: u32 = 100_000;
 
 /// A canary release, modelled on Argo Rollouts: traffic shifts to the new version in steps.
+///
+/// Limitations: Argo Rollouts' experiments and header-based routing are not modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Canary {

@@ -24,6 +24,9 @@ pub const INTERVAL_MIN: SimDuration = SimDuration::from_secs(10);
 
 /// Progressive delivery, modelled on Flagger: more traffic shifts to the new version at each interval while checks
 /// pass.
+///
+/// Limitations: Flagger's webhooks and gates are not modelled. Promotion scales up the new replica set instead of
+/// updating a primary, which makes no difference to requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Progressive {

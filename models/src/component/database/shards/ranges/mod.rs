@@ -24,6 +24,10 @@ use super::range_table::{Held, Layout, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 
 /// Range sharding: divides keys into contiguous ranges that split and move between shards.
+///
+/// Limitations: small ranges are never merged, and splitting by size stops at 4,096 ranges. HBase's jitter on split
+/// sizes, chunks that are too large to move and shard zones are not modelled. Splitting by load ignores multi-key
+/// scans, and CockroachDB's one-minute wait between split suggestions.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Ranges {
