@@ -1,4 +1,4 @@
-//! The settings of each scripted strategy. docs/guides/scripts.md lists the variables of their scripts.
+//! The settings of each scripted strategy. docs/reference/scripts.md lists the variables of their scripts.
 
 use std::collections::BTreeMap;
 
