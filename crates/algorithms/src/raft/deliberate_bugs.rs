@@ -1,6 +1,15 @@
 //! Bugs from real Raft implementations, which tests enable to show that the checks detect them (mutation testing).
 //!
-//! Outside tests, the bugs are compiled out unless the `mutants` feature is enabled.
+//! Outside tests, the bugs are compiled out unless the `mutants` feature is enabled. `tests/mod.rs` has the
+//! command that searches for them, and its results.
+//!
+//! Three known bugs are not included:
+//!
+//! - Append ABA, a late disk acknowledgement for entries that were replaced, cannot occur. A member processes its own
+//!   acknowledgements in order with those to others, so they finish before it leads again.
+//! - An applied index that is not atomic with the state is a defect in the state machine, not in Raft.
+//! - The erratum on single-server membership changes does not apply, because all changes use joint consensus.
+//!   [`Mutant::SingleStep`] shows what happens without it.
 
 use crate::support::labelled::labelled;
 

@@ -2,7 +2,7 @@
 //!
 //! [`member`] is the algorithm, as a state machine without a disk, network or clock. [`group`] provides all three in
 //! simulated time, and [`check`] verifies the safety properties. Query a member's state with [`Member::role`],
-//! [`Member::term`] and [`Member::commit`]. `docs/reference/raft.md` lists the bugs that the checks detect.
+//! [`Member::term`] and [`Member::commit`]. [`Mutant`] lists the deliberate bugs that the checks detect.
 
 mod blocking_disk_sync;
 pub mod check;

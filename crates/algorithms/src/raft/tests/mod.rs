@@ -1,4 +1,6 @@
 //! End-to-end tests of Raft: random trials, and the deliberate bugs that they must detect.
+//!
+//! `snapshots/` has a transcript for each feature, such as pre-vote, learners and flow control.
 
 mod bug_search;
 mod fault_plan;
@@ -43,6 +45,15 @@ fn scripts_produce_the_expected_transcripts() {
     }
 }
 
+/// Runs `TRIALS` random trials. No check fails in the first 3,000:
+///
+/// ```text
+/// TRIALS=3000 cargo test --release -p gameday-algorithms --lib random_trials_violate_no_raft_guarantee
+/// ```
+///
+/// Each trial draws a group, its settings and its faults, while clients read and write. The faults are crashes with
+/// torn writes, one-way and two-way partitions, slow disks, clock errors, membership changes, leadership transfers and
+/// short-lived leaders. Messages are also delayed, lost and duplicated.
 #[test]
 fn random_trials_violate_no_raft_guarantee() {
     let trials = number("TRIALS", 300);
@@ -64,6 +75,10 @@ fn the_same_seed_gives_the_same_transcript() {
 
 /// Prints the transcript of one trial. The environment variable `SEED` selects the trial, and `MUTANT` optionally names
 /// a bug to enable.
+///
+/// ```text
+/// MUTANT="stale acks" SEED=7 cargo test --release -p gameday-algorithms --lib show_a_trial -- --ignored --nocapture
+/// ```
 #[test]
 #[ignore = "for people to read"]
 #[expect(clippy::print_stdout, reason = "the test prints a transcript")]
@@ -97,8 +112,45 @@ fn search_finds_the_local_read_bug_and_shrinks_it_to_at_most_five_faults() {
     );
 }
 
-/// Searches for each deliberate bug, and prints the table in docs/reference/raft.md. Environment variables set the number of
-/// searches per bug (`HUNTS`), the first seed (`SEED`) and the maximum trials per search (`TRIALS`).
+/// Searches for each deliberate bug, and prints the table below. Environment variables set the number of searches per
+/// bug (`HUNTS`), the first seed (`SEED`) and the maximum trials per search (`TRIALS`).
+///
+/// ```text
+/// TRIALS=3000 cargo test --release -p gameday-algorithms --lib finds_every_deliberate -- --ignored --nocapture
+/// ```
+///
+/// "Random" and "Guided" are the trials needed to expose the bug: the median of five searches, on trials with 20 faults
+/// and 3 to 5 members. Findings are shrunk, guided ones first, until one has at most ten faults and passes without the
+/// bug. "Faults" and "Members" describe that trial. Message delay and loss are settings, and do not count as faults.
+///
+/// | Bug | Random | Guided | Faults | Members | Findings shrunk | Violation |
+/// |---|---|---|---|---|---|---|
+/// | over-truncate | 1 | 1 | 0 | 3 | 1 | an assertion |
+/// | lonely commit | 1 | 1 | 0 | 3 | 1 | committed on a quorum |
+/// | unsorted progress | 1 | 1 | 0 | 3 | 1 | committed on a quorum |
+/// | early answer | 1 | 1 | 0 | 3 | 1 | committed on a quorum |
+/// | unflushed entry | 2 | 2 | 0 | 3 | 1 | committed on a quorum |
+/// | early read | 3 | 3 | 3 | 3 | 1 | linearizability |
+/// | local read | 4 | 4 | 1 | 4 | 1 | linearizability |
+/// | zero term | 4 | 4 | 0 | 3 | 1 | liveness |
+/// | snapshot race | 7 | 7 | 4 | 3 | 1 | order |
+/// | conflict livelock | 9 | 9 | 2 | 5 | 1 | liveness |
+/// | read quorum | 30 | 22 | 5 | 3 | 1 | linearizability |
+/// | joint ignored | 37 | 44 | 3 | 5 | 1 | committed on a quorum |
+/// | log compare | 41 | 29 | 4 | 5 | 1 | leader completeness |
+/// | figure 8 | 445 | 432 | 4 | 3 | 2 | leader completeness |
+/// | single step | 462 | 596 | 1 | 5 | 1 | an assertion |
+/// | reused read | 919 | > 3,000 | 3 | 5 | 1 | linearizability |
+/// | stale membership | 1,440 | 1,830 | 5 | 5 | 1 | election safety |
+/// | transfer read | 1,519 | > 3,000 | 1 | 5 | 1 | linearizability |
+/// | lost vote | > 3,000 | > 3,000 | 5 | 3 | 1 | election safety |
+/// | stale acks | > 3,000 | > 3,000 | 4 | 5 | 1 | state machine safety |
+///
+/// "lost vote" and "stale acks" are found in fewer than half of the searches.
+///
+/// Coverage guidance does not help here. Ten bugs appear in the first 16 trials, which both methods share. For six
+/// more, the medians are within a factor of 1.5, which five searches cannot distinguish. For two rare bugs, guidance is
+/// worse. A likely reason is that these bugs need particular settings, and a mutated trial keeps its settings.
 #[test]
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "the test prints a table")]
