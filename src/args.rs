@@ -506,6 +506,25 @@ pub(crate) struct NewArgs {
     /// With --ci: create a workflow that reviews pull requests instead
     #[arg(long, requires = "ci")]
     pub(crate) review: bool,
+    /// With --ci: take the Action from this GitHub repository, instead of a copy of gameday in .gameday/
+    #[arg(long, requires = "ci", value_name = "OWNER/REPO@REF", value_parser = action_reference)]
+    pub(crate) action: Option<String>,
+    /// With --ci: create a job for GitLab CI/CD instead
+    #[arg(long, requires = "ci", conflicts_with = "action")]
+    pub(crate) gitlab: bool,
+}
+
+/// Accepts only characters that need no quotes in a workflow file.
+fn action_reference(text: &str) -> Result<String, String> {
+    let is_plain =
+        |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || "-_./+".contains(c));
+    let parts = text.split_once('/').and_then(|(owner, rest)| Some((owner, rest.split_once('@')?)));
+    match parts {
+        Some((owner, (name, tag))) if [owner, name, tag].into_iter().all(is_plain) && !owner.starts_with('.') => {
+            Ok(text.to_owned())
+        }
+        _ => Err("expected OWNER/REPO@REF, where REF is a tag or a commit".to_owned()),
+    }
 }
 
 #[cfg(feature = "mcp")]

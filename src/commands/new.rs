@@ -1,4 +1,4 @@
-//! `gameday new`: copies a template, a built-in scenario or a GitHub Actions workflow, or writes a project file.
+//! `gameday new`: copies a template, a built-in scenario or a CI workflow, or writes a project file.
 
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -32,10 +32,8 @@ const TEMPLATES: &[(&str, &str, &str)] = &[
     ("model", "LLM serving on GPUs: capacity and cost", include_str!("../templates/model.ron")),
 ];
 
-/// A workflow for GitHub Actions.
-const WORKFLOW: &str = include_str!("../templates/ci.yml");
-
-const REVIEW_WORKFLOW: &str = include_str!("../templates/review.yml");
+/// How the workflows name the Action. gameday has no public address, so the default is a copy in the user's repository.
+const LOCAL_ACTION: &str = "uses: ./.gameday";
 
 pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     if args.list {
@@ -46,14 +44,7 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(Exit::Pass);
     }
     if args.ci {
-        write(if args.review { REVIEW_WORKFLOW } else { WORKFLOW }, args.out.as_deref(), console)?;
-        if args.out.is_some() {
-            console.note(&format!(
-                "commit it as .github/workflows/{}.yml",
-                if args.review { "review" } else { "gameday" }
-            ));
-        }
-        return Ok(Exit::Pass);
+        return ci(args, console);
     }
     if args.template == "project" {
         return project(args.out.as_deref().unwrap_or(Path::new(project::FILE)), console);
@@ -80,6 +71,34 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     write(text, args.out.as_deref(), console)?;
     if let Some(path) = &args.out {
         console.next(&shell_command::suggested(if text.contains("experiments:") { "test" } else { "run" }, path, &[]));
+    }
+    Ok(Exit::Pass)
+}
+
+/// Writes a workflow for GitHub Actions or a job for GitLab.
+fn ci(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
+    let (template, place) = match (args.gitlab, args.review) {
+        (false, false) => (include_str!("../templates/ci.yml"), "commit it as .github/workflows/gameday.yml"),
+        (false, true) => (include_str!("../templates/review.yml"), "commit it as .github/workflows/review.yml"),
+        (true, false) => (include_str!("../templates/gitlab-ci.yml"), "add the job to .gitlab-ci.yml"),
+        (true, true) => (include_str!("../templates/gitlab-review.yml"), "add the job to .gitlab-ci.yml"),
+    };
+    let text = match &args.action {
+        Some(action) => template.replace(LOCAL_ACTION, &format!("uses: {action}")),
+        None => template.to_owned(),
+    };
+    write(&text, args.out.as_deref(), console)?;
+    if args.out.is_some() {
+        console.note(place);
+    }
+    if args.action.is_none() {
+        console.note("the job builds gameday from .gameday/: add gameday's repository there, as a submodule or a copy");
+        if args.review {
+            console.note("list .gameday under `ignore` in gameday.ron, which `gameday new project` writes");
+        }
+        if !args.gitlab {
+            console.note("if gameday's repository is on GitHub, pass --action OWNER/REPO@REF instead");
+        }
     }
     Ok(Exit::Pass)
 }

@@ -9,24 +9,36 @@ on:
   push:
     branches: [main]
 
+permissions: {}
+
+concurrency:
+  group: gameday-test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
 jobs:
   rehearse:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    permissions:
+      contents: read
+      pull-requests: write # Only for the comment. Without it, set `comment: false` below.
     steps:
-      - uses: actions/checkout@v4
-      - name: Install gameday
-        # Set the variable GAMEDAY_REPOSITORY to gameday's Git URL. Add --tag to pin a release and its results.
-        run: cargo install --locked --git "$GAMEDAY_REPOSITORY" gameday
-        env:
-          GAMEDAY_REPOSITORY: ${{ vars.GAMEDAY_REPOSITORY }}
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          submodules: true
       - name: Test scenarios
-        run: gameday test scenarios --junit junit.xml --github-summary "$GITHUB_STEP_SUMMARY"
+        # gameday's repository is the Action: either a submodule or copy in .gameday/, or OWNER/REPO@REF.
+        uses: ./.gameday
+        with:
+          command: test
+          paths: scenarios
+          arguments: --junit junit.xml
       - name: Check formatting
         run: gameday fmt scenarios --check
       - name: Upload reports
-        if: always()
-        uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v6
         with:
           name: gameday
           path: |

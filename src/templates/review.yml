@@ -1,40 +1,62 @@
-# Reviews the configuration in each pull request. The job fails if the change makes the system less resilient.
+# Reviews the configuration in each pull request. The job fails if the change makes the system less resilient, or if
+# the review is inconclusive.
 #
-# `gameday audit --list` shows the deployments that it finds, and `gameday new project` writes a file to adjust them. Add
-# --download below if they need remote charts or bases. For measured rates and service times, commit the file that
-# `gameday import --write-assumptions` creates, and add `--assume FILE`.
+# `gameday audit --list` shows the deployments that it finds, and `gameday new project` writes a file to adjust them.
+# If they need remote charts or bases, add `arguments: --download` below. For measured rates and service times, commit
+# the file that `gameday import --write-assumptions` creates, and add `--assume FILE` to the arguments.
 name: gameday review
 on:
   pull_request:
+  push:
+    branches: [main]
 
-permissions:
-  contents: read
+permissions: {}
+
+concurrency:
+  group: gameday-review-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   review:
+    if: github.event_name != 'push'
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    env:
-      PATHS: .
+    permissions:
+      contents: read
+      pull-requests: write # Only for the comment. Without it, set `comment: false` below.
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
+          persist-credentials: false
           submodules: recursive
-      - name: Install gameday
-        # Set the variable GAMEDAY_REPOSITORY to gameday's Git URL. Add --tag to pin a release and its results.
-        run: cargo install --locked --git "$GAMEDAY_REPOSITORY" gameday
-        env:
-          GAMEDAY_REPOSITORY: ${{ vars.GAMEDAY_REPOSITORY }}
       - name: Review the change
-        run: |
-          read -ra paths <<< "$PATHS"
-          gameday review --base "origin/$GITHUB_BASE_REF" "${paths[@]}" --github-summary "$GITHUB_STEP_SUMMARY"
+        # gameday's repository is the Action: either a submodule or copy in .gameday/, or OWNER/REPO@REF.
+        uses: ./.gameday
+        with:
+          command: review
+          paths: .
       - name: Upload the findings
-        if: always()
-        uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v6
         with:
           name: gameday-review
           path: |
             results/review/
             !results/review/cells/
+
+  # Pull requests share a build of gameday only if main has cached it. Delete this job if the Action finds a release.
+  cache:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          submodules: true
+      - uses: ./.gameday
+        with:
+          command: install

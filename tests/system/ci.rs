@@ -204,23 +204,37 @@ fn a_scenario_is_read_from_standard_input() {
     assert!(text(&broken.stderr).contains("standard input:1"), "{}", text(&broken.stderr));
 }
 
+/// tests/action/test_action.py runs these workflows and jobs.
 #[test]
-fn the_ci_workflow_template_uses_only_existing_subcommands_and_options() {
+fn new_writes_workflows_for_github_and_jobs_for_gitlab() {
     let scratch = Scratch::new("workflow", "");
     assert_eq!(scratch.code(&["new", "--ci", "--out", "ci.yml"]), 0);
-    assert_eq!(scratch.code(&["new", "--ci", "--list"]), 2);
-    let workflow = scratch.read("ci.yml");
-    assert!(!workflow.contains('\t'));
-    for subcommand in ["fmt", "test"] {
-        let line = workflow
-            .lines()
-            .find(|line| line.contains(&format!("run: gameday {subcommand} ")))
-            .expect("the verb is used");
-        let help = scratch.run(&[subcommand, "--help"]);
-        for option in line.split_whitespace().filter(|word| word.starts_with("--")) {
-            assert!(text(&help.stdout).contains(option), "{subcommand} {option}");
-        }
+    assert!(scratch.read("ci.yml").contains("uses: ./.gameday\n"));
+    for (options, line) in [
+        (&["--ci"][..], "command: test\n"),
+        (&["--ci", "--review"][..], "command: review\n"),
+        (&["--ci", "--gitlab"][..], "- gameday test "),
+        (&["--ci", "--gitlab", "--review"][..], "- gameday review "),
+    ] {
+        let output = scratch.run(&[&["new"][..], options].concat());
+        assert!(output.status.success() && text(&output.stdout).contains(line), "{options:?}");
+        assert!(text(&output.stderr).contains("builds gameday from .gameday/"), "{}", text(&output.stderr));
     }
+    assert_eq!(scratch.code(&["new", "--ci", "--list"]), 2);
+    assert_eq!(scratch.code(&["new", "--gitlab"]), 2);
+}
+
+#[test]
+fn a_workflow_can_take_the_action_from_a_repository() {
+    let scratch = Scratch::new("workflow-action", "");
+    let output = scratch.run(&["new", "--ci", "--review", "--action", "owner/repo@v1.2.3"]);
+    let workflow = text(&output.stdout);
+    assert_eq!(workflow.matches("uses: owner/repo@v1.2.3\n").count(), 2, "{workflow}");
+    assert!(!workflow.contains("uses: ./") && output.stderr.is_empty(), "{}", text(&output.stderr));
+    for invalid in ["owner/repo", "repo@v1", "owner/repo@", "./repo@v1", "owner/repo@v1\nrun: x"] {
+        assert_eq!(scratch.code(&["new", "--ci", "--action", invalid]), 2, "{invalid}");
+    }
+    assert_eq!(scratch.code(&["new", "--ci", "--gitlab", "--action", "owner/repo@v1"]), 2);
 }
 
 #[test]

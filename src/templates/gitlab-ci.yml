@@ -1,0 +1,35 @@
+# Tests every scenario in scenarios/ on each merge request and each push to the default branch. The job fails unless
+# all of them pass, and agree with their snapshots if they have any.
+#
+# After an intended change, update the snapshots and commit them:
+#   gameday test scenarios --update
+gameday:
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+  variables:
+    GIT_SUBMODULE_STRATEGY: normal
+  image: rust:1.95
+  timeout: 1h
+  cache:
+    key: gameday
+    paths: [.gameday-build/]
+    when: always
+  before_script:
+    # Build gameday from its submodule or copy in .gameday/, unless the cache has this version of it.
+    - version=$(git rev-parse --verify HEAD:.gameday)
+    - build="$PWD/.gameday-build/$version"
+    - |
+      if [ ! -x "$build/bin/gameday" ]; then
+        rm -rf .gameday-build
+        cargo install --locked --path .gameday --root "$build" --target-dir "$(mktemp -d)" || exit 1
+      fi
+    - export PATH="$build/bin:$PATH"
+  script:
+    - gameday test scenarios --junit junit.xml
+    - gameday fmt scenarios --check
+  artifacts:
+    when: always
+    paths: [results/]
+    reports:
+      junit: junit.xml
