@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A pass needs evidence: the scenario has a check, all checks pass, the faults acted, nothing was aborted, no incident
-//! is unrecovered, the run exposed no gap of the model, and no unknown changes any of that. docs/verdicts.md explains each condition.
+//! is unrecovered, the run exposed no gap of the model, and no unknown changes any of that.
+//! docs/reference/verdict-rules.md explains each condition.
 
 mod checks;
 mod cluster_losses;

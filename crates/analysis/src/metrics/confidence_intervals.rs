@@ -2,8 +2,8 @@
 //!
 //! Latency has its own method, in [`latency`]. Any other metric is the mean of the replications. Its interval uses
 //! Student's t, or Wilson's method for a yes-or-no outcome. A single replication is split into consecutive batches, and
-//! uses the means of those batches, corrected for the correlation between neighbours. docs/reference/statistics.md gives the
-//! measured coverage.
+//! uses the means of those batches, corrected for the correlation between neighbours. docs/reference/statistics.md
+//! gives the measured coverage.
 
 pub(crate) mod latency;
 

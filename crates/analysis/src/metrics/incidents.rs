@@ -1,4 +1,6 @@
-//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/reference/incidents.md gives the rules.
+//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm).
+//!
+//! docs/reference/incidents.md outlines the rules for users. Each submodule has the exact thresholds of its kind.
 
 mod backlog;
 pub(super) mod blocked_operations;

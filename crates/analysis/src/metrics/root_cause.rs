@@ -21,7 +21,8 @@
 //!
 //! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
 //! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
-//! from measurements and settings, never from the injected faults.
+//! from measurements and settings. Only that of lost writes or stale reads also uses the injected faults.
+//! docs/reference/causes.md lists the kinds of cause.
 
 mod availability;
 mod baseline;

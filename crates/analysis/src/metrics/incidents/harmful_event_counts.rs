@@ -21,7 +21,8 @@ const PARTS: usize = 8;
 const RAISED: f64 = 2.0;
 /// A rise must be this many standard errors above the rate in the rest of the run.
 const SIGNIFICANT: f64 = 4.0;
-/// A period needs at least this many failures to count as one with repeated failures.
+/// A period needs at least this many failures to count as one with repeated failures. For example, this many
+/// expulsions from a consumer group make redeliveries an incident at any rate.
 const FAILURES_MIN: f64 = 3.0;
 /// A gap without harmful events never ends an incident if it lasts at most this many sampling intervals.
 const PAUSE_STEPS_MIN: f64 = 2.0;
