@@ -30,6 +30,8 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
     };
     let servers: Vec<usize> = survey.serving().filter(|index| survey.role(*index) != Role::Worker).collect();
     let with_ports = servers.iter().filter(|index| survey.exposure[**index] != Exposure::Internal).count();
+    // If most servers publish a port, the ports are probably for developers. A port then makes a server an entry point
+    // only if it has no caller.
     let are_ports_for_developers = 2 * with_ports > servers.len();
     // Check whether the system has a gateway or front end. If it does, an exposed port alone does not make another
     // service an entry point.

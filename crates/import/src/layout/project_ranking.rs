@@ -120,6 +120,10 @@ impl Repository {
     }
 
     /// Whether `best` is clearly a better choice than the `others`, which follow it in the ranking.
+    ///
+    /// With an equal rank, `best` must have all workloads of the next project and more, or be clearly larger. It is
+    /// never clear if a project of a similar size shares no word of a name or an image with it, unless only `best` is
+    /// named after the repository.
     pub(super) fn is_clear(&self, best: &Project, others: &[Project]) -> bool {
         let Some(next) = others.first() else { return true };
         let own = best.applications.count;

@@ -2,7 +2,8 @@
 //!
 //! A favourable value goes if the test was worse than predicted with it, whatever the other unknowns are. Removing an
 //! unfavourable value can turn a run into a pass, so that takes a prediction which is far worse than the test, and a
-//! test whose requests seem to be those of the calm recording.
+//! test whose requests seem to be those of the calm recording. Far worse means three times the latency, or an error
+//! rate that is 25 points higher.
 
 use std::path::Path;
 

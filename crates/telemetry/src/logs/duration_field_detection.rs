@@ -58,6 +58,8 @@ impl Decision {
         (durations, line.is_start || self.is_apache)
     }
 
+    /// Guesses the unit of named durations that state none, from their median: seconds if they have fractions and it is
+    /// below 2, milliseconds below 5,000, microseconds below 1,000,000, and nanoseconds above that.
     fn choose_units(&mut self, lines: &[&Timing], stated: Option<f64>) {
         for which in 0..2 {
             let named = lines.iter().filter_map(|line| [line.total, line.upstream][which]);
@@ -194,7 +196,7 @@ fn is_serial_number(values: &[f64]) -> bool {
 }
 
 /// Whether the values look like durations in microseconds: too large and varied to be request sizes, ports or process
-/// IDs.
+/// IDs. The median must be at least 2,000.
 fn is_like_micros(values: &[f64]) -> bool {
     let mut values = sorted(values.to_vec());
     let count = values.len();
