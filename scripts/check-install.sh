@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs gameday in one way, and runs the main job from an empty folder outside the checkout.
+# Installs gameday, and tries `run`, `audit` and `test` in an empty folder outside the checkout, without Rust.
 #
-#   scripts/check-install.sh archive     the release archive
+#   scripts/check-install.sh archive     the release archive and the wheel
 #   scripts/check-install.sh crates      the packaged crates, patched to each other
 #   scripts/check-install.sh git         cargo install --git of the current commit
 #   scripts/check-install.sh plugin      lints and tests tests/plugin on the packaged crates, in a debug build
@@ -11,7 +11,24 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 target=${CARGO_TARGET_DIR:-$root/target}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir "$work/prefix" "$work/empty"
+mkdir "$work/prefix"
+
+# Tries the gameday in the folder $2, which was installed from $1.
+try() (
+    mkdir "$work/empty-$1"
+    cd "$work/empty-$1"
+    cp -R "$root/scenarios/imports/k8s" shop
+    tools=$(dirname "$(command -v grep)")
+    PATH=$2
+    gameday run worldcup98 --quiet
+    "$tools/grep" -E '^  "requests": 45[0-9]{6},' results/worldcup98/summary.json
+    # The audit finds weak points, so it ends with 99.
+    gameday audit shop > audit.txt || [ $? = 99 ]
+    "$tools/grep" 'with a tested remedy' audit.txt
+    gameday new service --out service.ron
+    gameday test service.ron
+    echo "$1: ok"
+)
 
 # Leaves the shell in the unpacked gameday crate.
 unpack_crates() {
@@ -29,9 +46,14 @@ unpack_crates() {
 
 case ${1:-} in
     archive)
-        archive=$("$root/scripts/release.sh" "$work")
+        "$root/scripts/release.sh" "$work/release"
+        (cd "$work/release" && sha256sum --check SHA256SUMS)
+        python3 -m venv "$work/venv"
+        "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-index "$work"/release/*.whl
+        ls "$work"/venv/lib/*/site-packages/gameday-*.dist-info/licenses/target/notices/DEPENDENCIES.txt
+        try wheel "$work/venv/bin"
         cd "$work/prefix"
-        tar -xzf "$archive" --strip-components 1
+        tar -xzf "$work"/release/*.tar.gz --strip-components 1
         for file in LICENSE-{MIT,APACHE} notices/{WORLDCUP98-NOTICE,AZURE-LLM-NOTICE,LICENSE-OFL,DEPENDENCIES}.txt \
             completions/{gameday.bash,_gameday,gameday.fish} share/man/man1/gameday{,-run}.1; do
             [ -s "$file" ] || { echo "the archive lacks $file" >&2; exit 1; }
@@ -65,8 +87,4 @@ case ${1:-} in
         ;;
 esac
 
-cd "$work/empty"
-size=$(wc -c < ../prefix/bin/gameday)
-../prefix/bin/gameday run worldcup98 --quiet
-grep -E '^  "requests": 45[0-9]{6},' results/worldcup98/summary.json
-echo "$1: ok, binary of $size bytes"
+try "$1" "$work/prefix/bin"
