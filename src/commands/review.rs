@@ -46,6 +46,12 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &place)?;
     check_links(args.files.iter().chain(&args.render.values).chain(&args.render.env_file))?;
     let checkout = args.base.as_deref().map(|base| git::Checkout::new(base, &args.files)).transpose()?;
+    if checkout.as_ref().is_some_and(|checkout| checkout.lacks_merge_base) {
+        console.warning(
+            "this clone lacks the commit at which the branch left its base, so the review compares with the tip of the \
+             base, and takes its newer commits for changes; run `git fetch --unshallow`",
+        );
+    }
     let versions = Versions::new(args, checkout.as_ref())?;
     let changed = match &checkout {
         Some(checkout) => checkout.changed_files()?,

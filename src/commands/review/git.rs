@@ -25,6 +25,8 @@ pub(super) struct Checkout {
     /// The root of the work tree.
     root: PathBuf,
     commit: String,
+    /// Whether `commit` is the reference itself, because the clone has no common ancestor of it and `HEAD`.
+    pub(super) lacks_merge_base: bool,
     /// The current directory, relative to the root of the work tree.
     prefix: PathBuf,
     /// The files of the commit and its submodules, each with whether the work tree has another version of it.
@@ -53,7 +55,9 @@ impl Checkout {
             bail!("Git has no branch or commit {reference}; in a shallow clone, fetch it first");
         };
         // Fall back to the reference's own commit, because a shallow clone can lack the merge base.
-        let commit = git(&root, &["merge-base", &tip, "HEAD"]).unwrap_or(tip);
+        let merge_base = git(&root, &["merge-base", &tip, "HEAD"]);
+        let lacks_merge_base = merge_base.is_err();
+        let commit = merge_base.unwrap_or(tip);
         let place = env::var_os(BOUNDARY_VARIABLE).map_or_else(env::temp_dir, PathBuf::from);
         let mut builder = tempfile::Builder::new();
         // Keep the copy private. It has the `.env` files, and remains if the process is killed.
@@ -61,7 +65,8 @@ impl Checkout {
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
         let folder = builder.prefix(".gameday-base-").tempdir_in(real(&place)?)?;
         let prefix = real(&".".into())?.strip_prefix(&root).unwrap_or(Path::new("")).to_owned();
-        let mut checkout = Checkout { folder, root, commit, prefix, files: BTreeMap::new(), submodules: Vec::new() };
+        let mut checkout =
+            Checkout { folder, root, commit, lacks_merge_base, prefix, files: BTreeMap::new(), submodules: Vec::new() };
         checkout.copy(&paths).context("cannot copy the old version from Git")?;
         Ok(checkout)
     }

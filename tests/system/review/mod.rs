@@ -47,6 +47,21 @@ fn review(scratch: &Scratch, old: &str, new: &str, options: &str) -> (i32, Value
 }
 
 #[test]
+fn review_warns_if_the_clone_lacks_the_merge_base() {
+    let scratch = scratch();
+    let git = |arguments: &str| {
+        let identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+        let output = Command::new("git").current_dir(&scratch.0).args(identity).args(arguments.split(' ')).output();
+        assert!(output.unwrap().status.success(), "{arguments}");
+    };
+    let warns = || scratch.expect(0, "review --base main shop.yaml").contains("--unshallow");
+    ["init -q -b main", "add .", "commit -q -m shop"].into_iter().for_each(git);
+    assert!(!warns());
+    ["checkout -q --orphan shallow", "commit -q -m branch"].into_iter().for_each(git);
+    assert!(warns());
+}
+
+#[test]
 fn review_reads_the_old_version_from_git_without_changing_the_work_tree() {
     let scratch = scratch();
     let git = |arguments: &str| {
