@@ -23,6 +23,8 @@ def stage(source: Path) -> None:
     """Copies the table of contents and its pages to `source`, with the pictures and other files that they link to."""
     contents = (ROOT / "docs/SUMMARY.md").read_text(encoding="utf-8")
     contents = LINK.sub(lambda link: posixpath.normpath(f"docs/{link[0]}"), contents)
+    # Some pages link to the table of contents, so it is a page too.
+    contents += "\n[Contents](docs/SUMMARY.md)\n"
     files = set(LINK.findall(contents))
     for page in sorted(files):
         links = LINK.findall((ROOT / page).read_text(encoding="utf-8"))

@@ -173,9 +173,20 @@ fn run_page(path: &str) {
         fs::copy(Path::new(ROOT).join(&sample), copy).unwrap();
     }
     let binaries = Path::new(env!("CARGO_BIN_EXE_gameday")).parent().unwrap();
-    let search_path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
-    let examples = page.examples();
+    // `.ci/install` puts pandas in this virtual environment.
+    let search_path =
+        format!("{}:{ROOT}/target/tools/python/bin:{}", binaries.display(), std::env::var("PATH").unwrap());
+    let mut examples = page.examples();
     assert!(!examples.is_empty(), "{path} has no console block");
+    let has_pandas = || {
+        let output = Command::new("python3").args(["-c", "import pandas"]).env("PATH", &search_path).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    let is_python = |example: &Example| example.command.starts_with("python3 ");
+    if examples.iter().any(is_python) && !has_pandas() {
+        support::skip("pandas is not installed");
+        examples.retain(|example| !is_python(example));
+    }
     for Example { command, output, exit_code } in examples {
         let mut shell = Command::new("sh");
         shell.arg("-c").arg(format!("exec 2>&1; {command}")).current_dir(&scratch.0).stdin(Stdio::null());
@@ -202,57 +213,77 @@ fn the_getting_started_commands_print_the_documented_output() {
     run_page("docs/getting-started.md");
 }
 
-/// Defines one test per guide, and the list `GUIDES` of their paths.
-macro_rules! guides {
+/// Defines one test per page with commands, and the list `TESTED` of their paths.
+macro_rules! pages {
     ($($test:ident: $name:literal,)*) => {
-        const GUIDES: &[&str] = &[$(concat!("docs/guides/", $name, ".md")),*];
+        const TESTED: &[&str] = &["README.md", "docs/getting-started.md", $(concat!("docs/", $name, ".md")),*];
         $(
             #[test]
             fn $test() {
                 if support::skip_long() {
                     return;
                 }
-                run_page(concat!("docs/guides/", $name, ".md"));
+                run_page(concat!("docs/", $name, ".md"));
             }
         )*
     };
 }
 
-guides! {
-    alert_testing: "alert-testing",
-    calibration: "calibration",
-    capacity_planning: "capacity-planning",
-    ci: "ci",
-    composition: "composition",
-    containers: "containers",
-    connections: "connections",
-    custom_strategies: "custom-strategies",
-    distributed_runs: "distributed-runs",
-    editors: "editors",
-    load_tests: "load-tests",
-    unknowns: "unknowns",
-    fault_search: "fault-search",
-    import: "import",
-    live_cluster: "live-cluster",
-    llm_serving: "llm-serving",
-    outages: "outages",
-    play: "play",
-    audit: "audit",
-    review: "review",
-    targets: "targets",
-    scripts: "scripts",
-    shortcuts: "shortcuts",
-    stale_state: "stale-state",
-    stateful_sets: "stateful-sets",
-    sweeps: "sweeps",
-    zone_failure: "zone-failure",
+pages! {
+    alert_testing: "guides/alert-testing",
+    audit: "guides/audit",
+    black_friday: "guides/black-friday",
+    calibration: "guides/calibration",
+    capacity_planning: "guides/capacity-planning",
+    chaos_monkey: "guides/chaos-monkey",
+    ci: "guides/ci",
+    composition: "guides/composition",
+    custom_strategies: "guides/custom-strategies",
+    data_stores: "guides/data-stores",
+    distributed_runs: "guides/distributed-runs",
+    editors: "guides/editors",
+    fault_search: "guides/fault-search",
+    import: "guides/import",
+    live_cluster: "guides/live-cluster",
+    llm_serving: "guides/llm-serving",
+    load_tests: "guides/load-tests",
+    outages: "guides/outages",
+    play: "guides/play",
+    raft_partition: "guides/raft-partition",
+    review: "guides/review",
+    scripts: "guides/scripts",
+    sweeps: "guides/sweeps",
+    targets: "guides/targets",
+    unknowns: "guides/unknowns",
+    zone_failure: "guides/zone-failure",
+    reference_calibration: "reference/calibration",
+    reference_connections: "reference/connections",
+    reference_containers: "reference/containers",
+    reference_scorecard: "reference/scorecard",
+    reference_shortcuts: "reference/shortcuts",
+    reference_stale_state: "reference/stale-state",
+    reference_stateful_sets: "reference/stateful-sets",
+    root_cause_analysis: "root-cause-analysis",
+    verdicts: "verdicts",
 }
 
 #[test]
-fn every_guide_is_tested_and_listed_in_the_readme() {
+fn every_guide_and_every_other_page_with_commands_is_tested() {
+    // Another test checks that the translation has the same commands.
+    for page in Page::all().iter().filter(|page| page.path != "README.ar.md") {
+        let needs_test = page.path.starts_with("docs/guides/") || !page.examples().is_empty();
+        assert_eq!(TESTED.contains(&page.path.as_str()), needs_test, "add {} to `pages!`", page.path);
+    }
+}
+
+#[test]
+fn every_page_is_in_the_table_of_contents_and_every_guide_in_the_readme() {
+    let contents = Page::open("docs/SUMMARY.md").links();
+    for page in files("docs").iter().filter(|path| path.ends_with(".md") && *path != "docs/SUMMARY.md") {
+        assert!(contents.iter().any(|link| format!("docs/{link}") == *page), "add {page} to docs/SUMMARY.md");
+    }
     let links = Page::open("README.md").links();
     for guide in files("docs/guides") {
-        assert!(GUIDES.contains(&guide.as_str()), "add {guide} to `guides!`");
         assert!(links.contains(&guide), "add {guide} to README.md");
     }
 }

@@ -24,7 +24,7 @@ fn files(folder: &str, prefix: &str) -> Vec<(String, String)> {
     for entry in fs::read_dir(repository().join(folder)).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
-        if name.starts_with(prefix) {
+        if name.starts_with(prefix) && entry.path().is_file() {
             files.push((name, fs::read_to_string(entry.path()).unwrap()));
         }
     }

@@ -237,7 +237,7 @@ fn an_incident_is_reported_even_if_all_checks_pass() {
 #[test]
 fn the_starter_scenarios_pass_the_gate_of_the_ci_template() {
     let folder = format!("{}/src/templates", env!("CARGO_MANIFEST_DIR"));
-    assert!(std::fs::read_to_string(format!("{folder}/ci.yml")).unwrap().contains("run: gameday test "));
+    assert!(std::fs::read_to_string(format!("{folder}/ci.yml")).unwrap().contains("command: test"));
     for name in ["hello", "service", "cluster", "release", "chaos", "retries", "model"] {
         let loaded = gameday_analysis::load(&format!("{folder}/{name}.ron"), &[]).unwrap();
         if !loaded.scenario.expect.is_empty() {
