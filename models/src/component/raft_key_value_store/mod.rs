@@ -62,13 +62,14 @@ pub struct Store {
     pub timeout: SimDuration,
     /// Lease TTL: how long a holder keeps a lock without renewing it, at least 1s. Default: 60s, as for etcd sessions.
     pub lease: SimDuration,
-    /// Whether to check Raft's safety properties and the linearizability of client operations. This only adds the
-    /// `violations` metric. Default: false.
+    /// Whether to check Raft's safety properties and the linearizability of client operations. A violation fails
+    /// the run, and is counted in the `violations` metric. Default: false.
     pub check: bool,
     /// Whether a member stops sending heartbeats and entries, applying writes and serving reads while it waits for a
     /// disk sync of more than 1ms. A slow disk on the leader then delays every operation, and causes an election if a
     /// sync outlasts the election timeout. With false, syncs run in the background. Default: true, as in etcd 3.4.
     #[serde(skip_serializing_if = "Clone::clone")]
+    #[schemars(extend("default" = true))]
     pub blocking_sync: bool,
 }
 
