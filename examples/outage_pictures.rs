@@ -1,4 +1,4 @@
-//! Draws the charts for `docs/guides/outages.md` into `docs/outages/`. Each chart shows a built-in outage with and
+//! Draws the charts for `docs/reference/outages.md` into `docs/outages/`. Each chart shows a built-in outage with and
 //! without the mitigation that its scenario comment names.
 //!
 //! ```text

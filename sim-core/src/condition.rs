@@ -1,7 +1,7 @@
 //! The conditions that a run must meet besides its checks, and the rule that combines both into a verdict.
 //!
 //! For example, a run whose checks pass still fails if an incident is unrecovered at its end, and is inconclusive if
-//! its fault hit nothing. docs/verdicts.md lists the conditions.
+//! its fault hit nothing. docs/reference/verdict-rules.md lists the conditions.
 
 use serde::{Deserialize, Serialize};
 

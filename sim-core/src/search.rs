@@ -3,7 +3,7 @@
 //!
 //! By default, cases are random (swarm testing: Groce et al., 2012). The caller can also report which abstract states
 //! each run reached, and when. Most later cases then replay a run up to the moment when it reached a rare state, and
-//! diverge from there, as in Mallory (Meng et al., 2023). docs/guides/fault-search.md compares the two methods.
+//! diverge from there, as in Mallory (Meng et al., 2023). docs/reference/search.md compares the two methods.
 //!
 //! An [`Explorer`] does not run cases. It proposes them and learns from their results in order, so they can run
 //! anywhere.

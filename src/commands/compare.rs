@@ -1,6 +1,6 @@
 //! `gameday compare`: compares scenarios, variants or recorded results with a baseline, in paired runs.
 //!
-//! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
+//! With `--fail-on-regression` it is a CI gate. See docs/reference/ci.md.
 
 mod answer;
 mod gate;

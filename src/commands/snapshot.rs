@@ -1,4 +1,4 @@
-//! `gameday snapshot`: compares the metrics of scenarios with stored snapshots (golden files). See docs/guides/ci.md.
+//! `gameday snapshot`: compares the metrics of scenarios with stored snapshots (golden files). See docs/reference/ci.md.
 
 use std::fs;
 use std::io::ErrorKind;

@@ -42,7 +42,9 @@ pub(super) fn index(all: &[Definition]) -> String {
 }
 
 fn introduction(Description { text, upstream, .. }: &Description) -> String {
-    if upstream.is_empty() { paragraph(text) } else { paragraph(&format!("{text} Upstream: {upstream}.")) }
+    let (about, limitations) = text.split_at(text.find("Limitations: ").unwrap_or(text.len()));
+    let about = if upstream.is_empty() { about.to_owned() } else { format!("{about} Upstream: {upstream}.") };
+    paragraph(&about) + &paragraph(limitations)
 }
 
 fn fields(fields: &[Field], all: &[Definition]) -> String {

@@ -8,7 +8,7 @@
 //!
 //! Statistical families run a seeded sample, unless `GAMEDAY_CASES` or `GAMEDAY_FULL` is set.
 //!
-//! With the argument `reality-table`, it prints the results table of docs/validation.md instead.
+//! With the argument `reality-table`, it prints the results table of tests/reality/README.md instead.
 
 mod ab_testing;
 mod alertmanager;

@@ -1,4 +1,4 @@
-//! Compares recordings of real proxies under load with the equivalent scenarios. See docs/validation.md for the method.
+//! Compares recordings of real proxies under load with the equivalent scenarios. See tests/reality/README.md for the method.
 //!
 //! `results.json` has a row per system and repetition: the measured results, the plan (every arrival and service time)
 //! and the scenario. The plan replaces the scenario's traffic, so the real and simulated systems receive the same

@@ -1,5 +1,5 @@
 //! The CI gate of `gameday compare`: reports changes in check results and in harm (such as lost writes) as text, as
-//! JSON and as an exit code. See docs/guides/ci.md.
+//! JSON and as an exit code. See docs/reference/ci.md.
 
 use gameday_experiments::study::Configurations;
 use gameday_experiments::study::gate::{self, Change, CheckChange, HarmChange, Observed};

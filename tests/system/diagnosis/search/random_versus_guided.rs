@@ -1,6 +1,6 @@
 //! Compares random and guided search by the number of runs that each needs to confirm a deliberately planted weakness.
 //!
-//! docs/guides/fault-search.md has the command and the results.
+//! docs/reference/search.md has the command and the results.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -48,9 +48,7 @@ strategies! {
         MostPods(MostPods),
         /// Chooses the pool that needs the fewest new nodes.
         LeastNodes(LeastNodes),
-        /// Chooses the pool with the lowest cost per scheduled pod.
-        ///
-        /// Limitations: it has no preference for particular node sizes.
+        /// Chooses the pool with the lowest cost per scheduled pod. It has no preference for particular node sizes.
         Price(Price),
         /// Chooses a pool at random.
         Random(Random),

@@ -63,7 +63,7 @@ fn the_number_of_keep_alive_races_matches_measurements_behind_nginx() {
     let resend = r#"Retry(attempts: 10, first: "0s", retry_on: [ConnectionError])"#;
     // `fewest` and `most` count the keep-alive races in two runs of real nginx. They differ because the outcome is
     // uncertain for a request at the very edge of the race window. `documented` is the simulated count in
-    // docs/validation.md. It must match exactly, because the arrivals are replayed.
+    // tests/reality/README.md. It must match exactly, because the arrivals are replayed.
     for (proxy, server, policies, fewest, most, documented) in [
         ("60s", "300ms", "", 39.0, 42.0, 37.0),
         ("60s", "300ms", resend, 38.0, 42.0, 36.0),
