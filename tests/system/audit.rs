@@ -41,6 +41,19 @@ fn a_sound_service_has_no_finding() {
 }
 
 #[test]
+fn two_weak_points_that_hide_each_other_are_found_together() {
+    let recreated = web(2).replace(HOOK, "").replace("  selector:", "  strategy: {type: Recreate}\n  selector:");
+    let scratch = Scratch::repository(&[("web.yaml", &(recreated.replace(PROBE, "") + BUDGET))]);
+    // With so fast a start, a rolling update without a preStop hook loses as many requests as `Recreate`.
+    scratch.write("fast.ron", r#"Assumptions(services: { "web": (pod: (startup: "50ms")) })"#);
+    let audit = scratch.json(99, "audit web.yaml --assume fast.ron");
+    for kind in ["no-pre-stop", "rollout-stops-pods-first"] {
+        let found = findings(&audit).iter().find(|own| own["kind"] == kind).unwrap_or_else(|| panic!("{audit:#}"));
+        assert!(found["remedy"]["after"].as_f64().unwrap() < 0.5 * found["effect"]["before"].as_f64().unwrap());
+    }
+}
+
+#[test]
 fn manifests_are_patched_in_place_with_their_comments() {
     let scratch = Scratch::repository(&[("k8s/web.yaml", &weak("1"))]);
     assert_eq!(assert_patched(&scratch, ".", &ALL), " M k8s/web.yaml\n");

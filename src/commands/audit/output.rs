@@ -112,7 +112,7 @@ fn harm(Exposure { description, measure, is_share, before, requests, .. }: &Expo
 
 fn tested(effect: &Exposure, remedy: &TestedRemedy) -> String {
     let kinds = Vec::from_iter(remedy.needs.iter().filter_map(|id| id.rsplit('/').next()));
-    let needs = if kinds.is_empty() { String::new() } else { format!(" after the remedy of {}", kinds.join(" and ")) };
+    let needs = if kinds.is_empty() { String::new() } else { format!(" with the remedy of {}", kinds.join(" and ")) };
     let after = amount(remedy.after, effect.is_share, effect.requests);
     format!("Remedy: {} Tested{needs}: {after}. {}", remedy.action, cost(&remedy.cost))
 }

@@ -7,6 +7,7 @@ mod bench;
 mod live_cluster;
 mod remedies;
 mod results;
+mod treatment;
 mod versions;
 mod weaknesses;
 

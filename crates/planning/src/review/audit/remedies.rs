@@ -6,9 +6,9 @@ use gameday_experiments::drills::Part;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 
 use super::bench::Bench;
-use super::results::{Audit, TestedRemedy, WeakPoint};
-use super::versions::{self, Subject};
-use super::{Auditor, live_cluster, weaknesses};
+use super::results::Audit;
+use super::versions::Subject;
+use super::{Auditor, live_cluster};
 use crate::review::drill::{Drill, Kind};
 use crate::review::harm_metrics::Measure;
 use crate::review::independent_groups::LeftOut;
@@ -18,9 +18,6 @@ use crate::variant_runner::{Error, Halt};
 
 /// A rollout or a drain may cost a workload this fraction of its requests, if no remedy is known.
 const OPERATION_SHARE: f64 = 0.01;
-
-/// The findings of one service, and the system with their remedies if there are any.
-type Treatment = (Vec<WeakPoint>, Option<Subject>);
 
 impl Auditor<'_> {
     /// Audits the services `names` in parallel. `idle` is a run of the whole system on `bench`, without a fault.
@@ -94,60 +91,8 @@ impl Auditor<'_> {
         Ok(())
     }
 
-    /// Tries the remedies on the service `name` in turn. With `reviews_each`, each must pass a review before it is kept.
-    fn treat(&self, name: &str, reviews_each: bool) -> Result<Treatment, Halt> {
-        let (mut findings, mut remedied): Treatment = (Vec::new(), None);
-        let Some(mut alone) = self.bench(self.subject, self.subject) else { return Ok((findings, remedied)) };
-        for weakness in &weaknesses::ALL {
-            let current = remedied.as_ref().unwrap_or(self.subject);
-            let service = &alone.scenario().services[name];
-            let mut harmful = Vec::new();
-            for drill in alone.drills(name, weakness.drills).into_iter().filter(|_| (weakness.is_possible)(service)) {
-                harmful.extend(Some(alone.run(drill)?).filter(|outcome| alone.is_harmful(outcome)));
-            }
-            let Some(first) = harmful.first() else { continue };
-            let drills = Vec::from_iter(harmful.iter().map(|outcome| outcome.drill.clone()));
-            let mut point = self.weak_point(name, weakness);
-            let candidate = current.remedied((name, service), weakness);
-            let bench = candidate.as_ref().and_then(|own| self.bench(current, &own.subject));
-            let Some((candidate, bench)) = candidate.zip(bench) else {
-                // One replica needs no remedy to prove that it is the cause.
-                if weakness.name == weaknesses::ALL[0].name && current.side.has_cluster() {
-                    let reason = "It is a StatefulSet or a data store, or has a volume, so a second copy needs more than a replica count.";
-                    point.no_remedy = Some(reason.to_owned());
-                    findings.push(WeakPoint { effect: Some(alone.exposure(first, &Measure::Requests).0), ..point });
-                }
-                continue;
-            };
-            let Some((exposure, after)) = bench.gain(&drills)? else { continue };
-            point.effect = Some(exposure);
-            if reviews_each && point.accepted.is_none() {
-                point.no_remedy =
-                    self.objection(&candidate.subject)?.map(|own| format!("The usual one fails a review: {own}."));
-            }
-            if point.accepted.is_none() && point.no_remedy.is_none() {
-                let versions::Remedied { subject, patch, overrides, diff } = candidate;
-                point.remedy = Some(TestedRemedy {
-                    action: weakness.action,
-                    confirm: weakness.confirm,
-                    after,
-                    cost: bench.cost(&self.others)?,
-                    needs: findings.iter().filter(|own| own.remedy.is_some()).map(|own| own.id.clone()).collect(),
-                    is_patch: !patch.is_empty(),
-                    diff,
-                    patch,
-                    overrides,
-                });
-                alone = self.bench(&subject, &subject).unwrap_or(alone);
-                remedied = Some(subject);
-            }
-            findings.push(point);
-        }
-        Ok((findings, remedied))
-    }
-
     /// The first regression that all drills of a review find in `remedied`, as a clause.
-    fn objection(&self, remedied: &Subject) -> Result<Option<String>, Halt> {
+    pub(super) fn objection(&self, remedied: &Subject) -> Result<Option<String>, Halt> {
         match self.case(self.subject, remedied).review(self.runner) {
             Ok(review) if review.stopped_early => Err(Halt::Stopped),
             Ok(review) => {

@@ -1,0 +1,182 @@
+//! Tries the remedies of the known weaknesses on one service, each on top of those that have helped.
+//!
+//! Two weaknesses can hide each other. With the strategy `Recreate` and no preStop hook, a rollout loses requests until
+//! both are fixed. Remedies that did not help alone are therefore tried again in pairs.
+
+use super::Auditor;
+use super::bench::{Bench, Outcome};
+use super::results::{TestedRemedy, WeakPoint};
+use super::versions::{Remedied, Subject};
+use super::weaknesses::{self, Weakness};
+use crate::review::drill::{Drill, Kind};
+use crate::review::harm_metrics::Measure;
+use crate::variant_runner::Halt;
+
+impl Auditor<'_> {
+    /// Returns the findings of the service `name`, and the system with their remedies if there are any. With
+    /// `reviews_each`, each remedy must pass a review before it is kept.
+    pub(super) fn treat(&self, name: &str, reviews_each: bool) -> Result<(Vec<WeakPoint>, Option<Subject>), Halt> {
+        let Some(alone) = self.bench(self.subject, self.subject) else { return Ok((Vec::new(), None)) };
+        let mut treatment =
+            Treatment { auditor: self, name, reviews_each, findings: Vec::new(), remedied: None, alone };
+        let mut open = Vec::from_iter(&weaknesses::ALL);
+        loop {
+            let mut ineffective = Vec::new();
+            for weakness in open {
+                if treatment.attempt(&[weakness])? == Attempt::Ineffective {
+                    ineffective.push(weakness);
+                }
+            }
+            let Some(pair) = treatment.attempt_pairs(&ineffective)? else {
+                return Ok((treatment.findings, treatment.remedied));
+            };
+            ineffective.retain(|weakness| !pair.contains(&weakness.name));
+            open = ineffective;
+        }
+    }
+}
+
+/// The state of one service's audit.
+struct Treatment<'t, 'a> {
+    auditor: &'t Auditor<'a>,
+    name: &'t str,
+    reviews_each: bool,
+    findings: Vec<WeakPoint>,
+    /// The system with the remedies so far, if there are any.
+    remedied: Option<Subject>,
+    /// The bench on which that system runs by itself.
+    alone: Bench<'a>,
+}
+
+#[derive(PartialEq)]
+enum Attempt {
+    /// No drill does harm, or the remedy does not suit the service.
+    NotApplicable,
+    /// A drill does harm, but the remedy does not reduce it.
+    Ineffective,
+    Reported,
+}
+
+impl Treatment<'_, '_> {
+    fn current(&self) -> &Subject {
+        self.remedied.as_ref().unwrap_or(self.auditor.subject)
+    }
+
+    fn apply(&self, subject: &Subject, weakness: &Weakness) -> Option<Remedied> {
+        subject.remedied((self.name, &self.alone.scenario().services[self.name]), weakness)
+    }
+
+    /// The drills that all of `weaknesses` have, and that do harm.
+    fn harmful(&self, weaknesses: &[&Weakness]) -> Result<Vec<Outcome>, Halt> {
+        let service = &self.alone.scenario().services[self.name];
+        let is_shared =
+            |kind: &&Kind| weaknesses.iter().all(|own| (own.is_possible)(service) && own.drills.contains(kind));
+        let kinds = Vec::from_iter(weaknesses[0].drills.iter().filter(is_shared).cloned());
+        let mut harmful = Vec::new();
+        for drill in self.alone.drills(self.name, &kinds) {
+            harmful.extend(Some(self.alone.run(drill)?).filter(|outcome| self.alone.is_harmful(outcome)));
+        }
+        Ok(harmful)
+    }
+
+    /// Reports the first two of `weaknesses` whose remedies help together, and returns their names.
+    fn attempt_pairs(&mut self, weaknesses: &[&Weakness]) -> Result<Option<[&'static str; 2]>, Halt> {
+        for (index, first) in weaknesses.iter().enumerate() {
+            for second in &weaknesses[index + 1..] {
+                if self.attempt(&[first, second])? == Attempt::Reported {
+                    return Ok(Some([first.name, second.name]));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether `both` is better in `drills` than the current system with the remedy of either of the `pair`.
+    fn needs_both(&self, pair: &[&Weakness], both: &Subject, drills: &[Drill]) -> Result<bool, Halt> {
+        for weakness in pair {
+            let bench = self.apply(self.current(), weakness).and_then(|one| self.auditor.bench(&one.subject, both));
+            if bench.map(|bench| bench.gain(drills)).transpose()?.flatten().is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Applies the remedies of `weaknesses` together, and reports them if that reduces the harm.
+    fn attempt(&mut self, weaknesses: &[&Weakness]) -> Result<Attempt, Halt> {
+        let harmful = self.harmful(weaknesses)?;
+        let Some(first) = harmful.first() else { return Ok(Attempt::NotApplicable) };
+        let drills = Vec::from_iter(harmful.iter().map(|outcome| outcome.drill.clone()));
+        let mut steps: Vec<Remedied> = Vec::new();
+        for weakness in weaknesses {
+            let step = self.apply(steps.last().map_or(self.current(), |last| &last.subject), weakness);
+            steps.extend(step);
+        }
+        let candidate = steps.last().filter(|_| steps.len() == weaknesses.len()).map(|last| &last.subject);
+        let bench = candidate.and_then(|candidate| self.auditor.bench(self.current(), candidate));
+        let Some((candidate, bench)) = candidate.zip(bench) else {
+            return Ok(self.report_without_remedy(weaknesses, first));
+        };
+        let Some((exposure, after)) = bench.gain(&drills)? else { return Ok(Attempt::Ineffective) };
+        if weaknesses.len() > 1 && !self.needs_both(weaknesses, candidate, &drills)? {
+            return Ok(Attempt::Ineffective);
+        }
+        let point = |weakness: &&Weakness| WeakPoint {
+            effect: Some(exposure.clone()),
+            ..self.auditor.weak_point(self.name, weakness)
+        };
+        let mut points = Vec::from_iter(weaknesses.iter().map(point));
+        // If the user keeps one weakness of a pair, the remedy of the other is of no use.
+        if points.iter().any(|point| point.accepted.is_some()) {
+            self.findings.extend(points.into_iter().filter(|point| point.accepted.is_some()));
+            return Ok(Attempt::Reported);
+        }
+        if self.reviews_each
+            && let Some(objection) = self.auditor.objection(candidate)?
+        {
+            let reason = format!("The usual one fails a review: {objection}.");
+            points.iter_mut().for_each(|point| point.no_remedy = Some(reason.clone()));
+            self.findings.extend(points);
+            return Ok(Attempt::Reported);
+        }
+        let cost = bench.cost(&self.auditor.others)?;
+        if let Some(alone) = self.auditor.bench(candidate, candidate) {
+            self.alone = alone;
+        }
+        let remedied = self.findings.iter().filter(|own| own.remedy.is_some());
+        let needed = Vec::from_iter(remedied.chain(&points).map(|own| own.id.clone()));
+        for ((mut point, weakness), step) in points.into_iter().zip(weaknesses).zip(steps) {
+            let Remedied { subject, patch, overrides, diff } = step;
+            point.remedy = Some(TestedRemedy {
+                action: weakness.action,
+                confirm: weakness.confirm,
+                after,
+                cost: cost.clone(),
+                needs: needed.iter().filter(|id| **id != point.id).cloned().collect(),
+                is_patch: !patch.is_empty(),
+                diff,
+                patch,
+                overrides,
+            });
+            self.findings.push(point);
+            self.remedied = Some(subject);
+        }
+        Ok(Attempt::Reported)
+    }
+
+    /// Reports a single replica, which needs no remedy to prove that it is the cause of the `harm`.
+    fn report_without_remedy(&mut self, weaknesses: &[&Weakness], harm: &Outcome) -> Attempt {
+        let [weakness] = weaknesses else { return Attempt::NotApplicable };
+        if weakness.name != weaknesses::ALL[0].name || !self.current().side.has_cluster() {
+            return Attempt::NotApplicable;
+        }
+        let reason =
+            "It is a StatefulSet or a data store, or has a volume, so a second copy needs more than a replica count.";
+        self.findings.push(WeakPoint {
+            effect: Some(self.alone.exposure(harm, &Measure::Requests).0),
+            no_remedy: Some(reason.to_owned()),
+            ..self.auditor.weak_point(self.name, weakness)
+        });
+        Attempt::Reported
+    }
+}
