@@ -476,6 +476,27 @@ fn making_a_load_balancer_internal_is_not_an_application_setting() {
 }
 
 #[test]
+fn closing_a_service_to_outside_clients_is_not_a_pass() {
+    let service = |fields: &str, port: &str| {
+        let spec = format!("{fields} selector: {{app: web}}, ports: [{{port: 8080{port}}}]");
+        web(3) + &format!("---\napiVersion: v1\nkind: Service\nmetadata: {{name: web}}\nspec: {{{spec}}}\n")
+    };
+    let public = |fields: &str| service(&format!("type: LoadBalancer, {fields}"), "");
+    for (old, new) in [
+        (public(""), service("type: ClusterIP,", "")),
+        (public(""), service("type: NodePort,", "")),
+        (public(""), service("", "")),
+        (public(""), public("loadBalancerSourceRanges: [10.0.0.0/8],")),
+        (public("loadBalancerIP: 192.0.2.1,"), public("loadBalancerIP: 192.0.2.2,")),
+        (service("type: NodePort,", ", nodePort: 30080"), service("type: NodePort,", ", nodePort: 30081")),
+    ] {
+        let scratch = Scratch::repository(&[("web.yaml", &old)]);
+        scratch.write("web.yaml", &new);
+        assert_inconclusive(&scratch, "not modelled");
+    }
+}
+
+#[test]
 fn a_webhook_that_starts_to_fail_closed_is_not_a_pass() {
     let webhook = "---\napiVersion: admissionregistration.k8s.io/v1\nkind: MutatingWebhookConfiguration\n\
                    metadata: {name: pods}\nwebhooks: [{name: pods.example.com, failurePolicy: Ignore}]\n";

@@ -14,6 +14,8 @@ const RUN_LIMITS: [&str; 4] = ["DeadlineSeconds", "concurrencyPolicy", "backoffL
 const PLACEMENT: [&str; 4] = [".nodeSelector", ".nodeName", ".affinity", ".runtimeClassName"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
+/// The fields of a Service that decide its addresses outside the cluster.
+const ADDRESSES: [&str; 3] = ["spec.externalIPs", "spec.loadBalancerIP", "spec.loadBalancerClass"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
 /// names.
 const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget HorizontalPodAutoscaler Ingress HTTPRoute \
@@ -58,6 +60,7 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
         ("Service" | "Ingress", "metadata") if EXPOSURE.iter().any(|ending| change.field.ends_with(ending)) => {
             Some("it decides which clients can reach the load balancer")
         }
+        ("Service", "spec") if changes_reach(change) => Some("it decides which clients can reach the Service"),
         ("StatefulSet" | "PersistentVolumeClaim", _) if is_renamed => Some("with a new name, it gets empty volumes"),
         (_, "spec") if is_request && is_removed => {
             Some("without requests, it is safe only if its node is never saturated or out of memory")
@@ -75,6 +78,18 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
         }
         _ => None,
     }
+}
+
+/// Whether clients outside the cluster may lose their way to a Service after `change`.
+fn changes_reach(change: &Change) -> bool {
+    let field = change.field.as_str();
+    let was_exposed = change.before.as_deref().is_some_and(|own| ["LoadBalancer", "NodePort"].contains(&own));
+    // A load balancer also has node ports.
+    let stays_exposed = change.after.as_deref() == Some("LoadBalancer");
+    let is_address = ADDRESSES.iter().any(|address| field.starts_with(address)) || field.ends_with(".nodePort");
+    field == "spec.type" && was_exposed && !stays_exposed
+        || is_address && change.action != Action::Added
+        || field.starts_with("spec.loadBalancerSourceRanges")
 }
 
 /// Whether fewer nodes may be able to run a pod after `change`.
