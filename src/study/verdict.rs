@@ -23,7 +23,7 @@ pub(crate) struct StudyVerdict {
     rejected: Vec<String>,
     assessments: Vec<Option<Assessment>>,
     answer: Answer,
-    varies_load: bool,
+    varies_demands: bool,
     misses_limits: Vec<bool>,
 }
 
@@ -43,7 +43,10 @@ impl StudyVerdict {
                 format!("{} is not acceptable, and has no acceptable alternative", label(*point))
             }
             Answer::AlternativesUntried(point) => {
-                format!("{} is not acceptable, and the design did not try all its alternatives", label(*point))
+                format!("{} is not acceptable, and the sweep did not try all its alternatives", label(*point))
+            }
+            Answer::UnequalDemands(point) => {
+                format!("{} is the best, but the candidates differ in their traffic, faults or checks", label(*point))
             }
             Answer::NearLimit(point, limit) => {
                 format!("the interval of {} includes the limit {limit}; add replications", label(*point))
@@ -64,7 +67,7 @@ impl StudyVerdict {
             rejected,
             assessments: assessed.points,
             answer: assessed.answer,
-            varies_load: assessed.varies_load,
+            varies_demands: assessed.varies_demands,
             misses_limits: assessed.misses_limits,
         }
     }
@@ -164,7 +167,7 @@ impl StudyVerdict {
     /// The configuration that the verdict is about, or else the first.
     fn deciding(&self) -> usize {
         match self.answer {
-            Answer::Recommended(point) | Answer::NearLimit(point, _) => point,
+            Answer::Recommended(point) | Answer::NearLimit(point, _) | Answer::UnequalDemands(point) => point,
             Answer::GroupUnacceptable(point) | Answer::AlternativesUntried(point) => point,
             _ => 0,
         }
@@ -181,8 +184,9 @@ impl StudyVerdict {
                 ("To find a fix, run `gameday advise` with the same scenario and:", Some(point))
             }
             Answer::AlternativesUntried(_) => {
-                ("Repeat it with the full design, or only with the load and the faults that you expect.", None)
+                ("Sweep every combination, or only the load and the faults that you expect.", None)
             }
+            Answer::UnequalDemands(_) => ("To judge each load or fault separately, run `gameday sweep`.", None),
             Answer::NearLimit(..) => ("Repeat it with more replications (--reps).", None),
             Answer::Recommended(_) if !self.has_checks() => {
                 ("Add an SLO to `expect`, so that each configuration can pass or fail.", None)
@@ -194,7 +198,7 @@ impl StudyVerdict {
                 ("To see what is undecided, run `gameday run` with the same scenario and:", Some(point))
             }
             // The lightest load or the mildest fault always wins, but nobody can choose it.
-            Answer::Recommended(_) if self.varies_load || results.winners.len() != 1 => {
+            Answer::Recommended(_) if self.varies_demands || results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
             Answer::Recommended(_) if results.winners[0].rivals.iter().any(is_unproven) => (

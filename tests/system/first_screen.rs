@@ -131,13 +131,41 @@ fn no_sweep_passes_on_its_lightest_load() {
         ("--param services.api.replicas=2..5:4 --param params.load=40/s..400/s:5 --design lhs:4", "inconclusive"),
         ("--param params.load=40/s..400/s:5 --design lhs:4", "fail"),
         ("--param params.outage=1ms,20s --param services.api.replicas=2,3", "fail"),
+        ("--param actions[0].do.to=110%,1000%", "fail"),
+        ("--param expect[0].within=1ms,1s", "fail"),
+        ("--param duration=21s,60s --set params.load=102/s", "fail"),
+        // Six replicas with two cores each would pass at 400/s.
+        (
+            "--param params.load=400/s,40/s --param services.api.replicas=2,6 --param services.api.cores=1,2 \
+             --design one-at-a-time",
+            "inconclusive",
+        ),
         // The timeout of the clients is a choice, so one good value is enough.
         ("--param params.timeout=1ms,1s", "pass"),
     ] {
-        let command = format!("sweep api.ron {options} --reps 2 --no-report");
+        let command = format!("sweep api.ron {options} --reps 2");
         let (_, output) = scratch.code_and_output(&Vec::from_iter(command.split(' ')));
         assert!(output.contains(&format!("Verdict: {verdict};")), "{options}\n{output}");
     }
+}
+
+#[test]
+fn tune_does_not_pass_by_choosing_the_lightest_load() {
+    let scratch = Scratch::new("first-screen-tune", "api.ron", OVERLOADED);
+    let tune = "tune api.ron --vary params.load=40/s,400/s --fail-on-inconclusive --goal";
+    let (code, output) = scratch.code_and_output(&Vec::from_iter(tune.split(' ').chain(["min latency.p99"])));
+    assert!(code == 99 && output.contains("Verdict: inconclusive;"), "{output}");
+}
+
+#[test]
+fn a_sweep_of_sizes_and_loads_names_the_best_size_for_each_load() {
+    let scratch = Scratch::new("first-screen-winners", "api.ron", OVERLOADED);
+    let sweep = "sweep api.ron --param params.load=40/s,200/s --param services.api.replicas=2,6,12 --reps 2";
+    let arguments = Vec::from_iter(sweep.split(' ').chain(["--goal", "min replica_hours", "--format", "json"]));
+    let results: serde_json::Value = serde_json::from_slice(&scratch.run(&arguments).stdout).unwrap();
+    let label =
+        |winner: &serde_json::Value| results["points"][winner["best"].as_u64().unwrap() as usize]["label"].clone();
+    assert_eq!(Vec::from_iter(results["winners"].as_array().unwrap().iter().map(label)), ["40/s, 2", "200/s, 6"]);
 }
 
 const OVERLOADED: &str = r#"Scenario(
@@ -149,6 +177,7 @@ const OVERLOADED: &str = r#"Scenario(
         "users": (to: "api", rate: Param("load"), arrivals: Deterministic, policies: [Timeout(Param("timeout"))]),
     },
     faults: [(what: Pause, target: (service: "api"), when: At("20s"), lasts: Param("outage"))],
+    actions: [(do: Load(workload: "users", to: "100%"), when: At("15s"))],
     expect: [(slo: "users", good: "99%", within: "1s")],
 )"#;
 

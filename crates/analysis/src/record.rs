@@ -11,7 +11,7 @@ use language::layout::Layout;
 use models::world::World;
 use sim_core::sim::Observer;
 
-use crate::assessment::{Evidence, load_hash};
+use crate::assessment::{Evidence, demands_hash};
 use crate::cell::{Cell, strip_checksum, with_checksum};
 use crate::run::{self, Finished};
 use crate::{Progress, metrics};
@@ -60,7 +60,7 @@ impl RunRecord {
         let (values, evidence) = match &finished.overload {
             Some(message) => {
                 let mut evidence = Evidence::incomplete(message.clone());
-                evidence.load = load_hash(layout.scenario);
+                evidence.demands = demands_hash(layout.scenario);
                 (Vec::new(), evidence)
             }
             None => {

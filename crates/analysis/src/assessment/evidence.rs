@@ -4,7 +4,7 @@
 use gameday_engine::measure::StepMetrics;
 use language::inputs::Inputs;
 use language::layout::Layout;
-use language::schema::{Allowance, During, Expect, Scenario, Workload};
+use language::schema::{Allowance, During, Expect, Workload};
 use models::component::HarmSignal;
 use models::raft::check::Rule;
 use models::traffic::{Arrivals, Profile};
@@ -13,10 +13,10 @@ use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
 use sim_core::miss::{Miss, Missed};
 use sim_core::results::DegradedPeriod;
-use sim_core::rng::{hash_name, mix};
 use sim_core::stats::mean;
 use sim_core::{SimDuration, metric};
 
+use super::demands::demands_hash;
 use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{Ending, Endings};
@@ -42,8 +42,9 @@ pub struct Evidence {
     pub causes: Vec<(String, String)>,
     /// Each service's CPU use in the busiest tenth of the run, in percent, if it has a CPU limit.
     pub cpu_peaks: Vec<(String, f64)>,
-    /// A hash of the traffic and the faults of the scenario. Two configurations are alternatives only if it is the same.
-    pub load: u64,
+    /// A hash of what the scenario demands of the system: its traffic, faults and checks. Two configurations are
+    /// alternatives only if it is the same.
+    pub demands: u64,
     pub(super) checks: Vec<CheckSample>,
     /// Whether the system is a plain queueing network under constant load, whose only incidents are busy periods.
     pub(super) is_steady: bool,
@@ -151,7 +152,7 @@ impl Evidence {
             incidents: incidents.iter().map(record).collect(),
             causes: chain.map(|cause| (cause.at, cause.claim)).collect(),
             cpu_peaks: cpu_peaks(layout, replication),
-            load: load_hash(layout.scenario),
+            demands: demands_hash(layout.scenario),
             checks,
             is_steady: collector.is_steady(),
             headline: HEADLINE.map(|name| {
@@ -168,18 +169,6 @@ impl Evidence {
             ranges: None,
         }
     }
-}
-
-/// Hashes the traffic and the faults of `scenario`. The settings of the clients do not count, because a team can choose
-/// them as it chooses those of its services.
-pub(crate) fn load_hash(scenario: &Scenario) -> u64 {
-    let traffic = |workload: &Workload| {
-        let mut traffic = Workload { policies: Vec::new(), connection: None, priority: 0, ..workload.clone() };
-        let clients = traffic.clients.take().map(|clients| clients.count);
-        format!("{clients:?} {traffic:?}")
-    };
-    let parts = scenario.workloads.values().map(traffic).chain([format!("{:?}", scenario.faults)]);
-    parts.fold(0, |hash, part| mix(hash ^ hash_name(&part)))
 }
 
 struct Collector<'a> {

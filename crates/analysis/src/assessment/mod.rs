@@ -11,6 +11,7 @@
 mod checks;
 mod cluster_losses;
 mod conditions;
+mod demands;
 mod evidence;
 mod gap_exposure;
 mod hidden_outages;
@@ -27,7 +28,7 @@ use sim_core::condition::{self, Condition, ConditionKind};
 use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
-pub(crate) use self::evidence::load_hash;
+pub(crate) use self::demands::demands_hash;
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
 pub use self::unknown_ranges::{End, break_even};

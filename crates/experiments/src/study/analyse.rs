@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_analysis::assessment::Assessment;
 use gameday_analysis::metrics::names::Catalogue;
 use gameday_analysis::metrics::{PROBABILITY, over_replications};
+use indexmap::IndexMap;
 use sim_core::digest::Digest;
 use sim_core::metric;
 use sim_core::metric_value::{Better, Metric};
@@ -12,7 +13,7 @@ use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
-use super::execute::{Sample, assessment};
+use super::execute::{Sample, assessment, demands};
 use super::plan::Plan;
 use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
 use super::varied_parameters::Level;
@@ -59,20 +60,21 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let assessed = plan.groups.iter().flatten().filter_map(|point| Some((*point, assessment(&samples[*point])?)));
     let assessed: BTreeMap<usize, Assessment> = assessed.collect();
     let feasible = |group: &[usize]| acceptable(plan, &points, group, &|point| assessed.get(&point));
+    let groups = ranked_groups(plan, samples);
     let goal = plan.goal.as_ref().map(|goal| (plan.index_of(&goal.metric), goal.least));
-    let winners = match goal.or_else(|| comparator.default_goal(&plan.groups)) {
+    let winners = match goal.or_else(|| comparator.default_goal(&groups)) {
         Some((metric, least)) => {
             let best = |group: &Vec<usize>| comparator.winner(metric, least, &feasible(group), group);
             // Skip groups with a single configuration unless the study has a goal, because there is nothing to compare.
-            plan.groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
+            groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
         }
         None => Vec::new(),
     };
     // Omit the Pareto frontier if there are several groups, because they differ in conditions that the user cannot
     // choose, such as load.
-    let frontier_metrics = if plan.groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
+    let frontier_metrics = if groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
     let is_infeasible = |group: &Vec<usize>| feasible(group).is_empty();
-    let is_unmet = winners.is_empty() && (plan.goal.is_some() || plan.groups.iter().all(is_infeasible));
+    let is_unmet = winners.is_empty() && (plan.goal.is_some() || groups.iter().all(is_infeasible));
     let limits = plan.limits.iter().map(|limit| limit.text.clone());
     let required = limits.chain(assessed.values().any(is_rejected).then(|| "the conditions of a pass".to_owned()));
     StudyResults {
@@ -91,6 +93,18 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
         metrics,
         points,
     }
+}
+
+/// The groups that each have a winner. These are the plan's groups, except that a grid of sizes and loads has one group
+/// per load, because nobody can choose the lightest load.
+fn ranked_groups(plan: &Plan, samples: &[Vec<Sample>]) -> Vec<Vec<usize>> {
+    let mut by_load = IndexMap::<_, Vec<usize>>::new();
+    for point in plan.groups.iter().flatten() {
+        by_load.entry(demands(&samples[*point])).or_default().push(*point);
+    }
+    let size = by_load.first().map_or(0, |(_, group)| group.len());
+    let is_grid = size > 1 && by_load.values().all(|group| group.len() == size);
+    if is_grid && !plan.compares { by_load.into_values().collect() } else { plan.groups.clone() }
 }
 
 /// Compares the configuration `best` with each of `others` on the metric at index `metric`.

@@ -73,6 +73,11 @@ pub(super) fn assessment(samples: &[Sample]) -> Option<Assessment> {
     assess_stored(samples.iter().map(|sample| &sample.evidence))
 }
 
+/// The [demands](Evidence::demands) on one configuration. `None` if its replications have no evidence.
+pub(super) fn demands(samples: &[Sample]) -> Option<u64> {
+    Some(samples.first()?.evidence.as_ref()?.demands)
+}
+
 /// The outcome of executing a study's plan.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Finished {

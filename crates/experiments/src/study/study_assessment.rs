@@ -8,7 +8,7 @@ use sim_core::results::Verdict;
 use sim_core::study::{Point, StudyResults};
 
 use super::analyse::{acceptable, meets_limits};
-use super::execute::{Sample, assessment};
+use super::execute::{Sample, assessment, demands};
 use super::objectives::Limit;
 use super::plan::Plan;
 
@@ -20,8 +20,8 @@ pub struct StudyAssessment {
     pub points: Vec<Option<Assessment>>,
     /// What decides the verdict.
     pub answer: Answer,
-    /// Whether the configurations differ in their traffic or their faults.
-    pub varies_load: bool,
+    /// Whether the configurations differ in their traffic, their faults or their checks.
+    pub varies_demands: bool,
     /// Whether each configuration misses one of the study's limits.
     pub misses_limits: Vec<bool>,
 }
@@ -34,8 +34,10 @@ pub enum Answer {
     NoneAcceptable,
     /// Neither this point nor any of its alternatives is acceptable, but other configurations are.
     GroupUnacceptable(usize),
-    /// Neither this point nor the alternatives that were run are acceptable, but the design left some out.
+    /// Neither this point nor the alternatives that were run are acceptable, but the study left some out.
     AlternativesUntried(usize),
+    /// A search chose this point among candidates with different traffic, faults or checks.
+    UnequalDemands(usize),
     /// The confidence interval of this recommended point includes the limit with this text.
     NearLimit(usize, String),
     /// This is the recommended point with the worst verdict.
@@ -46,12 +48,13 @@ impl StudyAssessment {
     /// Assesses a sweep whose `samples` gave these `results`.
     pub fn new(plan: &Plan, samples: &[Vec<Sample>], results: &StudyResults) -> StudyAssessment {
         let points: Vec<_> = samples.iter().map(|samples| assessment(samples)).collect();
-        let loads = loads(samples);
-        let groups = alternatives(plan, results, &loads);
-        let choices = choices_of(results, &groups);
-        let all_choices = BTreeSet::from_iter(&choices);
-        let grid: f64 = results.factors.iter().map(|factor| factor.levels.len() as f64).product();
-        let is_whole_grid = results.points.len() as f64 >= grid;
+        let demands = Vec::from_iter(samples.iter().map(|samples| demands(samples)));
+        let groups = alternatives(plan, results, &demands);
+        let all = Vec::from_iter(0..points.len());
+        let is_whole_grid = is_grid(results, &all, &Vec::from_iter(0..results.factors.len()));
+        let is_choice = |factor: &usize| groups.iter().any(|group| varies_in(results, group, *factor));
+        let choices = Vec::from_iter((0..results.factors.len()).filter(is_choice));
+        let is_complete = |group: &[usize]| is_whole_grid || !choices.is_empty() && is_grid(results, group, &choices);
         let choose = |group: &Vec<usize>| {
             let winners = results.winners.iter().map(|winner| winner.best).filter(|best| group.contains(best));
             let mut candidates = Vec::from_iter(winners);
@@ -60,15 +63,14 @@ impl StudyAssessment {
             }
             let passing = candidates.iter().copied().find(|point| passes(&points[*point]));
             let last = group[group.len() - 1];
-            let tried = BTreeSet::from_iter(group.iter().map(|point| &choices[*point]));
             match passing.or(candidates.first().copied()) {
                 Some(point) => Answer::Recommended(point),
-                None if is_whole_grid || tried.len() > 1 && tried == all_choices => Answer::GroupUnacceptable(last),
+                None if is_complete(group) => Answer::GroupUnacceptable(last),
                 None => Answer::AlternativesUntried(last),
             }
         };
         let answers = Vec::from_iter(groups.iter().map(choose));
-        StudyAssessment::of_answers(plan, points, results, &loads, &answers)
+        StudyAssessment::of_answers(plan, points, results, varies_demands(samples), &answers)
     }
 
     /// Assesses a search that chose the point `best`, or none.
@@ -79,8 +81,15 @@ impl StudyAssessment {
         best: Option<usize>,
     ) -> StudyAssessment {
         let points = samples.iter().map(|samples| assessment(samples)).collect();
-        let answer = best.map_or(Answer::NoneAcceptable, Answer::Recommended);
-        StudyAssessment::of_answers(plan, points, results, &loads(samples), &[answer])
+        let varies_demands = varies_demands(samples);
+        let answer = match best {
+            None => Answer::NoneAcceptable,
+            Some(best) if varies_demands => Answer::UnequalDemands(best),
+            Some(best) => Answer::Recommended(best),
+        };
+        let assessed =
+            StudyAssessment::of_answers(plan, points, results, varies_demands, std::slice::from_ref(&answer));
+        if varies_demands { StudyAssessment { answer, ..assessed } } else { assessed }
     }
 
     /// Combines the `answers` of all groups of alternatives. The worst one decides.
@@ -88,7 +97,7 @@ impl StudyAssessment {
         plan: &Plan,
         points: Vec<Option<Assessment>>,
         results: &StudyResults,
-        loads: &[Option<u64>],
+        varies_demands: bool,
         answers: &[Answer],
     ) -> StudyAssessment {
         let chosen = || {
@@ -112,9 +121,8 @@ impl StudyAssessment {
                 .or_else(|| chosen().find_map(near))
                 .unwrap_or(Answer::Recommended(first)),
         };
-        let varies_load = BTreeSet::from_iter(loads.iter().flatten()).len() > 1;
         let misses_limits = results.points.iter().map(|point| !meets_limits(plan, point)).collect();
-        StudyAssessment { points, answer, varies_load, misses_limits }
+        StudyAssessment { points, answer, varies_demands, misses_limits }
     }
 
     /// The verdict. A study fails if a group has no acceptable configuration, and passes if all that it recommends pass.
@@ -127,17 +135,16 @@ impl StudyAssessment {
     }
 }
 
-/// The hash of the traffic and the faults of each configuration. `None` if its runs have no evidence.
-fn loads(samples: &[Vec<Sample>]) -> Vec<Option<u64>> {
-    samples.iter().map(|samples| Some(samples.first()?.evidence.as_ref()?.load)).collect()
+fn varies_demands(samples: &[Vec<Sample>]) -> bool {
+    BTreeSet::from_iter(samples.iter().filter_map(|samples| demands(samples))).len() > 1
 }
 
 /// Groups the configurations of which a team can choose one in place of another.
 ///
-/// They have the same traffic and faults, because passing at 40 req/s says nothing about 400 req/s. If the study compares
+/// They face the same demands, because passing at 40 req/s says nothing about 400 req/s. If the study compares
 /// one parameter separately for each value of the others, they also agree in those others, unless these are sizes.
-fn alternatives(plan: &Plan, results: &StudyResults, loads: &[Option<u64>]) -> Vec<Vec<usize>> {
-    let mut conditions = vec![Vec::new(); loads.len()];
+fn alternatives(plan: &Plan, results: &StudyResults, demands: &[Option<u64>]) -> Vec<Vec<usize>> {
+    let mut conditions = vec![Vec::new(); demands.len()];
     for group in plan.groups.iter().filter(|_| plan.groups.len() > 1) {
         let levels = results.factors.iter().zip(&results.points[group[0]].levels).enumerate();
         let fixed = levels.filter(|(at, (factor, _))| !is_size(&factor.path) && !varies_in(results, group, *at));
@@ -145,17 +152,17 @@ fn alternatives(plan: &Plan, results: &StudyResults, loads: &[Option<u64>]) -> V
         group.iter().for_each(|point| conditions[*point].clone_from(&fixed));
     }
     let mut groups = IndexMap::<_, Vec<usize>>::new();
-    for (point, key) in loads.iter().zip(conditions).enumerate() {
+    for (point, key) in demands.iter().zip(conditions).enumerate() {
         groups.entry(key).or_default().push(point);
     }
     groups.into_values().collect()
 }
 
-/// For each configuration, its levels of the parameters in which alternatives differ.
-fn choices_of(results: &StudyResults, groups: &[Vec<usize>]) -> Vec<Vec<usize>> {
-    let is_choice = |factor: &usize| groups.iter().any(|group| varies_in(results, group, *factor));
-    let factors = Vec::from_iter((0..results.factors.len()).filter(is_choice));
-    results.points.iter().map(|point| factors.iter().map(|factor| point.levels[*factor]).collect()).collect()
+/// Whether `group` has every combination of the levels of the parameters with the indices `factors`.
+fn is_grid(results: &StudyResults, group: &[usize], factors: &[usize]) -> bool {
+    let levels = |point: &usize| Vec::from_iter(factors.iter().map(|factor| results.points[*point].levels[*factor]));
+    let combinations: f64 = factors.iter().map(|factor| results.factors[*factor].levels.len() as f64).product();
+    BTreeSet::from_iter(group.iter().map(levels)).len() as f64 >= combinations
 }
 
 /// Whether the configurations in `group` differ in the parameter with the index `factor`.
