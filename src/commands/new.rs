@@ -88,7 +88,7 @@ fn ci(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         None => template.to_owned(),
     };
     write(&text, args.out.as_deref(), console)?;
-    if args.out.is_some() {
+    if args.out.as_ref().is_some_and(|out| !out.starts_with(".github/workflows")) {
         console.note(place);
     }
     if args.action.is_none() {

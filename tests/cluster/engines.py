@@ -1,7 +1,7 @@
 """Sweeps and the other commands on the engines that clusters have, all on this machine: the bytes are those of one process.
 
     python3 tests/cluster/engines.py target/release/gameday            # the tests
-    python3 tests/cluster/engines.py target/release/gameday --bench    # the table of docs/performance.md
+    python3 tests/cluster/engines.py target/release/gameday --bench    # the table of docs/reference/benchmarks.md
 
 Needs PyPI's hyperqueue; for Slurm, root and Debian's slurmctld, slurmd, slurm-client and munge. Daemons are waited for by
 looking again and again, but no verdict depends on how long anything took.

@@ -212,6 +212,10 @@ fn every_complete_example_is_valid() {
     let scratch = Scratch::new("reference-examples", "empty", "");
     let mut command = "check".to_owned();
     for (name, text) in pages() {
+        // An example can need a data file that its page shows.
+        for (file, rest) in text.split("<!-- file: ").skip(1).filter_map(|rest| rest.split_once(" -->\n```csv\n")) {
+            scratch.write(file, rest.split("```").next().unwrap());
+        }
         let blocks = text.split("```ron\n").skip(1).filter_map(|rest| rest.split("```").next());
         for (index, block) in blocks.enumerate() {
             if block.starts_with("Scenario(") || block.starts_with("Study(") {

@@ -116,7 +116,7 @@ fn main() {
     report(&workloads, timings);
 }
 
-/// Prints the median timings as a Markdown table for docs/performance.md, and then as one line of JSON.
+/// Prints the median timings as a Markdown table for docs/reference/benchmarks.md, and then as one line of JSON.
 fn report(workloads: &[Workload], timings: Vec<Vec<Vec<f64>>>) {
     println!("{}\n", machine());
     let engines: Vec<&str> = workloads[0].entries.iter().map(|entry| entry.engine).collect();
