@@ -1,4 +1,6 @@
 # gameday with Git, Helm and Kustomize, which `import`, `audit` and `review` call. See docs/install.md.
+#
+# This file is not in the root, where `gameday import` would take it to build the images of the sample systems.
 
 FROM rust:1.95-bookworm AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends python3
