@@ -497,6 +497,19 @@ fn closing_a_service_to_outside_clients_is_not_a_pass() {
 }
 
 #[test]
+fn losing_the_address_of_a_dependency_is_not_a_pass() {
+    let service = "---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\n\
+                   spec: {selector: {app: web}, ports: [{port: 8080}]}\n";
+    let variable = "          env: [{name: PRICING_URL, value: 'http://pricing:8080'}]\n";
+    let pricing = (web(3) + service).replace("web", "pricing");
+    for edited in [String::new(), variable.replace("pricing:8080", "localhost:9090")] {
+        let scratch = Scratch::repository(&[("web.yaml", &(web(3) + variable + service)), ("pricing.yaml", &pricing)]);
+        scratch.write("web.yaml", &(web(3) + &edited + service));
+        assert_inconclusive(&scratch, "web no longer has the address of pricing");
+    }
+}
+
+#[test]
 fn a_webhook_that_starts_to_fail_closed_is_not_a_pass() {
     let webhook = "---\napiVersion: admissionregistration.k8s.io/v1\nkind: MutatingWebhookConfiguration\n\
                    metadata: {name: pods}\nwebhooks: [{name: pods.example.com, failurePolicy: Ignore}]\n";

@@ -14,7 +14,7 @@ use super::scenario_versions::{Flaw, LazyVersion, Side, UNREADABLE, Version, Ver
 use super::shared_conditions::{Candidate, Conditions};
 use super::stages::ReviewStages;
 use super::traffic_split::Split;
-use super::{blind_spots, smaller_margins, untested_limits};
+use super::{blind_spots, lost_calls, smaller_margins, untested_limits};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Assumed, Error, Halt, TrialRunner};
 
@@ -105,7 +105,7 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        review.conditions = conditions(base, intermediates, &review.changes);
+        review.conditions = conditions(base, intermediates, &review.changes, self.base.snapshot().is_some());
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -229,9 +229,12 @@ fn conditions(
     base: &Candidate,
     intermediates: &IntermediateVersions<'_>,
     changes: &[ReviewedChange],
+    is_imported: bool,
 ) -> Vec<(String, Vec<usize>)> {
-    let between =
-        |new: &Candidate| [untested_limits::doubts(base, new), smaller_margins::conditions(base, new)].concat();
+    let between = |new: &Candidate| {
+        let lost_calls = if is_imported { lost_calls::conditions(base, new) } else { Vec::new() };
+        [untested_limits::doubts(base, new), smaller_margins::conditions(base, new), lost_calls].concat()
+    };
     let mut all = Vec::from_iter(between(&intermediates.head).into_iter().map(|text| (text, Vec::new())));
     for index in (0..changes.len()).filter(|at| changes[*at].is_modelled) {
         let Some(reverted) = (!all.is_empty()).then(|| intermediates.valid_without(&[index])).flatten() else {

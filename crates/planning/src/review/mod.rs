@@ -17,6 +17,7 @@ mod guess_ranges;
 mod harm_metrics;
 mod independent_groups;
 mod known_gaps;
+mod lost_calls;
 mod regression_attribution;
 mod renames;
 mod resource_totals;

@@ -21,9 +21,9 @@ pub(super) struct Scope {
 }
 
 /// The call graph: maps each (caller, callee) pair to the policies of its calls.
-type Edges = BTreeMap<(Part, Part), BTreeSet<String>>;
+pub(super) type Edges = BTreeMap<(Part, Part), BTreeSet<String>>;
 
-fn edges(scenario: &Scenario) -> Edges {
+pub(super) fn edges(scenario: &Scenario) -> Edges {
     let mut edges = Edges::new();
     each_call(scenario, &mut |caller, to, policies| {
         let caller = match caller {

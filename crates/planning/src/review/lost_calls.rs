@@ -1,0 +1,29 @@
+//! Finds calls that an import infers for the old version, but not for the new one.
+//!
+//! If `PRICING_URL` is deleted or set to localhost, the simulated caller stops calling `pricing` and looks healthier.
+//! The real code may still make that call, and fail.
+
+use gameday_experiments::drills::Part;
+
+use super::scope::edges;
+use super::shared_conditions::Candidate;
+
+/// A condition for each service that no longer calls another, although both still exist.
+pub(super) fn conditions(base: &Candidate, head: &Candidate) -> Vec<String> {
+    let Some((old, new)) = base.scenario().zip(head.scenario()) else { return Vec::new() };
+    let [before, after] = [old, new].map(edges);
+    let remains = |part: &Part| matches!(part, Part::Service(name) if new.services.contains_key(name));
+    // A new callee takes the place of the old one, as in a blue-green switch or behind a new proxy.
+    let has_new_callee = |caller: &Part| after.keys().any(|edge| edge.0 == *caller && !before.contains_key(edge));
+    let is_lost = |edge: &&(Part, Part)| {
+        let (caller, callee) = edge;
+        remains(caller) && remains(callee) && !after.contains_key(edge) && !has_new_callee(caller)
+    };
+    let condition = |(caller, callee): &(Part, Part)| {
+        let (caller, callee) = (caller.name(), callee.name());
+        format!(
+            "{caller} no longer has the address of {callee}. The change is safe if its code does not call {callee}."
+        )
+    };
+    before.keys().filter(is_lost).map(condition).collect()
+}
