@@ -487,6 +487,7 @@ fn closing_a_service_to_outside_clients_is_not_a_pass() {
         (public(""), service("type: NodePort,", "")),
         (public(""), service("", "")),
         (public(""), public("loadBalancerSourceRanges: [10.0.0.0/8],")),
+        (public(""), public("loadBalancerClass: example.com/internal,")),
         (public("loadBalancerIP: 192.0.2.1,"), public("loadBalancerIP: 192.0.2.2,")),
         (service("type: NodePort,", ", nodePort: 30080"), service("type: NodePort,", ", nodePort: 30081")),
     ] {
@@ -507,6 +508,10 @@ fn losing_the_address_of_a_dependency_is_not_a_pass() {
         scratch.write("web.yaml", &(web(3) + &edited + service));
         assert_inconclusive(&scratch, "web no longer has the address of pricing");
     }
+    let database = "          env: [{name: DB_URL, value: 'postgres://db.prod.example.com:5432/shop'}]\n";
+    let scratch = Scratch::repository(&[("web.yaml", &(web(3) + database + service))]);
+    scratch.replace("web.yaml", "db.prod.example.com", "localhost");
+    assert_inconclusive(&scratch, "web no longer has the address of");
 }
 
 #[test]

@@ -14,8 +14,6 @@ const RUN_LIMITS: [&str; 4] = ["DeadlineSeconds", "concurrencyPolicy", "backoffL
 const PLACEMENT: [&str; 4] = [".nodeSelector", ".nodeName", ".affinity", ".runtimeClassName"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
-/// The fields of a Service that decide its addresses outside the cluster.
-const ADDRESSES: [&str; 3] = ["spec.externalIPs", "spec.loadBalancerIP", "spec.loadBalancerClass"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
 /// names.
 const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget HorizontalPodAutoscaler Ingress HTTPRoute \
@@ -86,10 +84,15 @@ fn changes_reach(change: &Change) -> bool {
     let was_exposed = change.before.as_deref().is_some_and(|own| ["LoadBalancer", "NodePort"].contains(&own));
     // A load balancer also has node ports.
     let stays_exposed = change.after.as_deref() == Some("LoadBalancer");
-    let is_address = ADDRESSES.iter().any(|address| field.starts_with(address)) || field.ends_with(".nodePort");
-    field == "spec.type" && was_exposed && !stays_exposed
-        || is_address && change.action != Action::Added
-        || field.starts_with("spec.loadBalancerSourceRanges")
+    match change.action {
+        _ if field == "spec.type" => was_exposed && !stays_exposed,
+        _ if ["spec.loadBalancerIP", "spec.loadBalancerClass"].contains(&field) => true,
+        // Without any range, all clients are allowed.
+        Action::Removed if field == "spec.loadBalancerSourceRanges" => false,
+        _ if field.starts_with("spec.loadBalancerSourceRanges") => true,
+        Action::Added => false,
+        _ => field.starts_with("spec.externalIPs") || field.ends_with(".nodePort"),
+    }
 }
 
 /// Whether fewer nodes may be able to run a pod after `change`.

@@ -105,7 +105,7 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        review.conditions = conditions(base, intermediates, &review.changes, self.base.snapshot().is_some());
+        review.conditions = conditions(base, intermediates, &review.changes, self.base.snapshot());
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -229,10 +229,10 @@ fn conditions(
     base: &Candidate,
     intermediates: &IntermediateVersions<'_>,
     changes: &[ReviewedChange],
-    is_imported: bool,
+    old_files: Option<&Snapshot>,
 ) -> Vec<(String, Vec<usize>)> {
     let between = |new: &Candidate| {
-        let lost_calls = if is_imported { lost_calls::conditions(base, new) } else { Vec::new() };
+        let lost_calls = old_files.map(|files| lost_calls::conditions(files, base, new)).unwrap_or_default();
         [untested_limits::doubts(base, new), smaller_margins::conditions(base, new), lost_calls].concat()
     };
     let mut all = Vec::from_iter(between(&intermediates.head).into_iter().map(|text| (text, Vec::new())));

@@ -4,20 +4,26 @@
 //! The real code may still make that call, and fail.
 
 use gameday_experiments::drills::Part;
+use import::layout::Snapshot;
 
 use super::scope::edges;
 use super::shared_conditions::Candidate;
 
-/// A condition for each service that no longer calls another, although both still exist.
-pub(super) fn conditions(base: &Candidate, head: &Candidate) -> Vec<String> {
+/// A condition for each service that no longer calls another. `old_files` are those that `base` was imported from.
+pub(super) fn conditions(old_files: &Snapshot, base: &Candidate, head: &Candidate) -> Vec<String> {
     let Some((old, new)) = base.scenario().zip(head.scenario()) else { return Vec::new() };
     let [before, after] = [old, new].map(edges);
     let remains = |part: &Part| matches!(part, Part::Service(name) if new.services.contains_key(name));
+    // A server outside the files vanishes with its address. The removal of a workload is a doubt already.
+    let is_outside = |part: &Part| matches!(part, Part::Service(name) if old_files.place_of(name, None).is_none());
     // A new callee takes the place of the old one, as in a blue-green switch or behind a new proxy.
     let has_new_callee = |caller: &Part| after.keys().any(|edge| edge.0 == *caller && !before.contains_key(edge));
     let is_lost = |edge: &&(Part, Part)| {
         let (caller, callee) = edge;
-        remains(caller) && remains(callee) && !after.contains_key(edge) && !has_new_callee(caller)
+        remains(caller)
+            && (remains(callee) || is_outside(callee))
+            && !after.contains_key(edge)
+            && !has_new_callee(caller)
     };
     let condition = |(caller, callee): &(Part, Part)| {
         let (caller, callee) = (caller.name(), callee.name());
