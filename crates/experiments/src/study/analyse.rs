@@ -102,9 +102,9 @@ fn ranked_groups(plan: &Plan, samples: &[Vec<Sample>]) -> Vec<Vec<usize>> {
     for point in plan.groups.iter().flatten() {
         by_load.entry(demands(&samples[*point])).or_default().push(*point);
     }
-    let size = by_load.first().map_or(0, |(_, group)| group.len());
-    let is_grid = size > 1 && by_load.values().all(|group| group.len() == size);
-    if is_grid && !plan.compares { by_load.into_values().collect() } else { plan.groups.clone() }
+    // In a small sample, most configurations have no alternative to be ranked against.
+    let has_alternatives = by_load.len() > 1 && 2 * by_load.len() <= by_load.values().map(Vec::len).sum();
+    if has_alternatives && !plan.compares { by_load.into_values().collect() } else { plan.groups.clone() }
 }
 
 /// Compares the configuration `best` with each of `others` on the metric at index `metric`.
