@@ -150,6 +150,30 @@ fn no_sweep_passes_on_its_lightest_load() {
 }
 
 #[test]
+fn an_extension_setting_is_a_demand_unless_it_is_part_of_the_design() {
+    let scenario = r#"Scenario(
+        name: "API",
+        duration: "1min",
+        nodes: { "all": (count: 2, cpu: "4", memory: "8Gi", names: ["a", "b"], down: []) },
+        services: { "api": (replicas: 1, pod: (cpu: "1"), endpoints: { "get": [Work("1ms"), Sleep("200ms")] }) },
+        workloads: { "users": (to: "api", rate: "5/s", arrivals: Deterministic) },
+        expect: [(slo: "users", good: "99%", within: "1s")],
+    )"#;
+    let scratch = Scratch::new("first-screen-extensions", "api.ron", scenario);
+    let slow = r#"--set faults=[(what:Slow(10.0),target:(service:"api"),when:At("10s"),lasts:"20s")]"#;
+    for (options, verdict) in [
+        (format!("--param faults[0].whole=false,true {slow}").as_str(), "fail"),
+        (r#"--param nodes.all.down=[],["a","b"]"#, "fail"),
+        (r#"--param services.api.running=[(node:"a")],[(node:"a",condition:Unready)]"#, "fail"),
+        (r#"--param services.api.pod.overhead=(cpu:"1"),(cpu:"8")"#, "pass"),
+    ] {
+        let command = format!("sweep api.ron {options} --reps 2");
+        let (_, output) = scratch.code_and_output(&Vec::from_iter(command.split(' ')));
+        assert!(output.contains(&format!("Verdict: {verdict};")), "{options}\n{output}");
+    }
+}
+
+#[test]
 fn tune_does_not_pass_by_choosing_the_lightest_load() {
     let scratch = Scratch::new("first-screen-tune", "api.ron", OVERLOADED);
     let tune = "tune api.ron --vary params.load=40/s,400/s --fail-on-inconclusive --goal";

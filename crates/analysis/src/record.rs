@@ -60,7 +60,7 @@ impl RunRecord {
         let (values, evidence) = match &finished.overload {
             Some(message) => {
                 let mut evidence = Evidence::incomplete(message.clone());
-                evidence.demands = demands_hash(layout.scenario);
+                evidence.demands = demands_hash(layout.scenario, &inputs.extensions);
                 (Vec::new(), evidence)
             }
             None => {

@@ -3,12 +3,13 @@
 //! A team can choose three or four replicas, but not 40 or 400 req/s. A study therefore treats two configurations as
 //! alternatives only if they face the same demands.
 
+use language::extensions::Extensions;
 use language::schema::{Scenario, Workload};
 use models::chaos::operator::OperatorAction;
 use sim_core::rng::hash_name;
 
 /// Hashes the demands of `scenario`: its traffic, faults, released versions, network, duration and checks.
-pub(crate) fn demands_hash(scenario: &Scenario) -> u64 {
+pub(crate) fn demands_hash(scenario: &Scenario, extensions: &Extensions) -> u64 {
     // Every field is named, so that a new one must be classified.
     let Scenario {
         workloads,
@@ -48,7 +49,21 @@ pub(crate) fn demands_hash(scenario: &Scenario) -> u64 {
     // The strategy of a rollout is part of the design.
     let versions = Vec::from_iter(releases.iter().map(|release| (&release.service, &release.when, &release.version)));
     let checks = (expect, steady_state, min_resilience_score);
-    hash_name(&format!("{:?}", (traffic, faults, actions, versions, network, duration, warm_up, checks)))
+    let extended = Vec::from_iter(extensions.written().filter(|(path, _)| !is_design(path)));
+    hash_name(&format!("{:?}", (traffic, faults, actions, versions, network, duration, warm_up, checks, extended)))
+}
+
+/// Whether the extension setting at `path` is part of the design. A setting in any other place counts as a demand, so
+/// that a new one cannot make a sweep pass on its mildest value.
+fn is_design(path: &str) -> bool {
+    let is_initial_state = [".down", ".cordoned", ".running"].iter().any(|name| path.ends_with(name));
+    match path.split(['.', '[']).next() {
+        Some("regions" | "cluster" | "quotas" | "nodes" | "services" | "components") => !is_initial_state,
+        // A team chooses the probes of a new version, the lock timeout of its migration and the surge of an upgrade.
+        Some("releases") => true,
+        Some("faults") => path.ends_with(".replace"),
+        _ => false,
+    }
 }
 
 /// Whether `action` can cause a failure. The other actions respond to one, so a team chooses them.

@@ -152,7 +152,7 @@ impl Evidence {
             incidents: incidents.iter().map(record).collect(),
             causes: chain.map(|cause| (cause.at, cause.claim)).collect(),
             cpu_peaks: cpu_peaks(layout, replication),
-            demands: demands_hash(layout.scenario),
+            demands: demands_hash(layout.scenario, &inputs.extensions),
             checks,
             is_steady: collector.is_steady(),
             headline: HEADLINE.map(|name| {

@@ -325,6 +325,12 @@ impl Extensions {
         places.filter(|place| shown(self, *place) != shown(other, *place)).map(field_path).collect()
     }
 
+    /// The path of each value, such as `faults[0].whole`, and the value as the scenario writes it.
+    #[doc(hidden)]
+    pub fn written(&self) -> impl Iterator<Item = (String, &str)> {
+        self.values.iter().map(|(place, entry)| (field_path(place), entry.text.as_str()))
+    }
+
     /// Parses the declared settings in the scenario `source`.
     pub(crate) fn read(source: &Source) -> Result<Extensions, Diagnostic> {
         let mut values = BTreeMap::new();
@@ -354,8 +360,7 @@ impl Extensions {
     /// Inserts these extension values into `text`, the output of [`Scenario::written`](crate::schema::Scenario) for the
     /// same scenario.
     pub fn add_to(&self, text: String) -> String {
-        let overrides: Vec<String> =
-            self.values.iter().map(|(place, entry)| format!("{}={}", field_path(place), entry.text)).collect();
+        let overrides: Vec<String> = self.written().map(|(path, value)| format!("{path}={value}")).collect();
         let source = Source::new("", text).set_all(&overrides);
         source.expect("the values were read from this scenario").text().to_owned()
     }
