@@ -515,6 +515,52 @@ fn losing_the_address_of_a_dependency_is_not_a_pass() {
 }
 
 #[test]
+fn accepting_a_new_dependency_does_not_excuse_a_lost_address() {
+    let workload = |name: &str, addresses: &str| {
+        let variable = |(key, host)| format!("{{name: {key}_URL, value: 'http://{host}:8080'}}");
+        let variables = Vec::from_iter(addresses.split(' ').filter_map(|own| own.split_once('=')).map(variable));
+        let service = "kind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}\n";
+        let text = format!("{}          env: [{}]\n---\napiVersion: v1\n{service}", web(3), variables.join(", "));
+        text.replace("web", name)
+    };
+    let others = [workload("tax", ""), workload("pricing", "")].join("---\n");
+    for addresses in ["TAX=tax", "PRICING=localhost TAX=tax"] {
+        let scratch =
+            Scratch::repository(&[("web.yaml", &workload("web", "PRICING=pricing")), ("others.yaml", &others)]);
+        scratch.write("web.yaml", &workload("web", addresses));
+        let review = scratch.json(4, REVIEW);
+        let new_call = &review["changes"][review["findings"][0]["changes"][0].as_u64().unwrap() as usize];
+        assert!(new_call["field"].to_string().contains("TAX_URL"), "{review:#}");
+        scratch.write("gameday.ron", &format!(r#"(accepted: {{{}: "Orders need their tax."}})"#, new_call["id"]));
+        assert_inconclusive(&scratch, "web no longer has the address of pricing");
+    }
+}
+
+#[test]
+fn a_lost_address_counts_although_something_else_names_the_callee() {
+    let compose = |environment: &str| {
+        format!(
+            "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    depends_on: [pricing]\n    \
+             environment:\n      LOG_LEVEL: info\n{environment}  pricing:\n    image: shop/pricing\n    expose: [8080]\n"
+        )
+    };
+    let [pricing, quotes] = ["PRICING_URL", "QUOTES_URL"].map(|name| format!("      {name}: http://pricing:8080\n"));
+    let local = |line: &str| line.replace("//pricing", "//localhost");
+    for (old, new, is_lost) in [
+        (pricing.clone(), local(&pricing), true),
+        (pricing.clone(), String::new(), true),
+        (pricing.clone() + &quotes, pricing.clone() + &local(&quotes), true),
+        (pricing.clone(), quotes.clone(), false),
+    ] {
+        let scratch = Scratch::repository(&[("compose.yaml", &compose(&old))]);
+        scratch.write("compose.yaml", &compose(&new));
+        let (code, output) = scratch.code_and_output(&Vec::from_iter(REVIEW.split(' ').chain(["--format", "json"])));
+        let found = (code == 4, output.contains("web does not use this setting to reach pricing"));
+        assert_eq!(found, (is_lost, is_lost), "{new}\n{output}");
+    }
+}
+
+#[test]
 fn a_webhook_that_starts_to_fail_closed_is_not_a_pass() {
     let webhook = "---\napiVersion: admissionregistration.k8s.io/v1\nkind: MutatingWebhookConfiguration\n\
                    metadata: {name: pods}\nwebhooks: [{name: pods.example.com, failurePolicy: Ignore}]\n";

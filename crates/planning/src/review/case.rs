@@ -7,6 +7,7 @@ use import::layout::{IS_TEMPLATE, Snapshot};
 use language::text::Diagnostics;
 
 use super::independent_groups::LeftOut;
+use super::lost_calls::LostAddresses;
 use super::regression_attribution::IntermediateVersions;
 use super::renames::Rename;
 use super::results::{Mistake, Review, ReviewedChange};
@@ -14,7 +15,7 @@ use super::scenario_versions::{Flaw, LazyVersion, Side, UNREADABLE, Version, Ver
 use super::shared_conditions::{Candidate, Conditions};
 use super::stages::ReviewStages;
 use super::traffic_split::Split;
-use super::{blind_spots, lost_calls, smaller_margins, untested_limits};
+use super::{blind_spots, smaller_margins, untested_limits};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Assumed, Error, Halt, TrialRunner};
 
@@ -105,7 +106,7 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        review.conditions = conditions(base, intermediates, &review.changes, self.base.snapshot());
+        review.conditions = conditions(base, intermediates, &review.changes, self.lost_addresses().as_ref());
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -138,14 +139,22 @@ impl Case<'_> {
             IntermediateVersions::new(versions, plain, self.head.folder(), head).modelled(trial_runner, &others)
         });
         let hidden = hidden.transpose()?.unwrap_or_default();
+        let lost = self.lost_addresses();
         for (index, change) in versions.changes.iter().enumerate() {
+            let is_modelled = modelled.contains(&index);
             let reason = match hidden.contains(&index) {
                 true => Some("the assumptions replace what it sets".to_owned()),
-                false => blind_spots::reason(change, modelled.contains(&index), &versions.renames),
+                false => blind_spots::reason(change, is_modelled, &versions.renames),
             };
-            review.changes.push(ReviewedChange::new(change.clone(), modelled.contains(&index), reason));
+            let reason = reason.or_else(|| lost.as_ref().filter(|_| !is_modelled)?.reason(change));
+            review.changes.push(ReviewedChange::new(change.clone(), is_modelled, reason));
         }
         Ok(modelled)
+    }
+
+    /// `None` unless both versions are imported.
+    fn lost_addresses(&self) -> Option<LostAddresses<'_>> {
+        Some(LostAddresses::between(self.base.snapshot()?, self.head.snapshot()?))
     }
 
     fn add_mistakes(
@@ -229,10 +238,10 @@ fn conditions(
     base: &Candidate,
     intermediates: &IntermediateVersions<'_>,
     changes: &[ReviewedChange],
-    old_files: Option<&Snapshot>,
+    lost: Option<&LostAddresses<'_>>,
 ) -> Vec<(String, Vec<usize>)> {
     let between = |new: &Candidate| {
-        let lost_calls = old_files.map(|files| lost_calls::conditions(files, base, new)).unwrap_or_default();
+        let lost_calls = lost.map(|lost| lost.conditions(base, new)).unwrap_or_default();
         [untested_limits::doubts(base, new), smaller_margins::conditions(base, new), lost_calls].concat()
     };
     let mut all = Vec::from_iter(between(&intermediates.head).into_iter().map(|text| (text, Vec::new())));
