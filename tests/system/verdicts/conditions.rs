@@ -159,6 +159,37 @@ fn reps_auto_adds_replications_until_a_check_is_decided() {
 }
 
 #[test]
+fn one_lucky_rollback_does_not_show_that_rollbacks_are_likely() {
+    // The analysis allows 2% errors. With so few requests, it rejects a version with 1% only by chance.
+    let text = r#"Scenario(
+        name: "canary", duration: "5min",
+        services: { "api": (replicas: 10, endpoints: { "get": [Work("20ms")] }, rollout: Canary(
+            steps: [SetWeight(10), Pause("1min"), SetWeight(50), Pause("1min")],
+            analysis: (checks: [ErrorRate(max: "2%")], interval: "20s", count: None),
+        )) },
+        workloads: { "users": (to: "api/get", rate: "50/s") },
+        releases: [(service: "api", when: At("1min"), version: (name: "v2", error_rate: "1%"))],
+        expect: [(metric: "api v2.rolled_back", above: 0.9)],
+    )"#;
+    let scratch = Scratch::new("one-outcome", "s.ron", text);
+    for (options, verdict) in [
+        ("--seed 1", "inconclusive"),
+        (r#"--set expect=[(metric:"api~v2.promoted",below:0.1)]"#, "inconclusive"),
+        ("--set expect[0].above=0", "pass"),
+        (r#"--reps 10 --set expect=[(metric:"api~v2.detect",below:"200s")]"#, "inconclusive"),
+        (
+            r#"--reps 10 --set expect=[(metric:"api~v2.detect",below:"200s")] --set releases[0].version.error_rate=10%"#,
+            "pass",
+        ),
+        ("--reps auto --set expect[0].above=0.5 --set releases[0].version.error_rate=10%", "pass"),
+    ] {
+        let (_, summary) = json(&scratch, &format!("run s.ron --no-report {options}"));
+        assert_eq!(summary["verdict"], verdict, "{options}\n{summary:#}");
+    }
+    assert_eq!(scratch.code(&["test", "s.ron"]), 99);
+}
+
+#[test]
 fn check_and_run_give_the_same_warnings() {
     let text =
         scenario(r#"rate: "2000/s""#, &[SLO, &fault("DiskStress(5.0)", "1s", ""), r#"not_modelled: ["a hook"]"#]);

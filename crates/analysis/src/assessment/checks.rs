@@ -25,16 +25,17 @@ use sim_core::results::{Check, Verdict};
 use sim_core::stats::{Interval, mean};
 
 use super::{AssessedCheck, CheckId, Evidence};
-use crate::metrics::LEVEL;
 use crate::metrics::alerts::AlertSample;
 use crate::metrics::check_samples::{CheckSample, Observation, Rule};
 use crate::metrics::confidence_intervals::latency::PackedBatch;
 use crate::metrics::confidence_intervals::{self, Estimate, Support};
+use crate::metrics::{LEVEL, PROBABILITY};
 
 const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
                                         to show how often it is exceeded; use a longer run or more replications";
 const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
                           longer run or more replications";
+const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
 
 pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
     let mut checks = violated_guarantees(replications);
@@ -112,7 +113,7 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
             let could_pass = [low, high].into_iter().flatten().any(|end| rule.margin(end).is_some_and(|own| own > 0.0));
             !could_pass || margin.is_some_and(|margin| margin > 0.0)
         }
-        Verdict::Inconclusive => value.is_none(),
+        Verdict::Inconclusive => value.is_none() || has_unmeasured_time(samples),
     };
     let Rule { figure, demand, during, unit, name, .. } = rule.clone();
     AssessedCheck {
@@ -160,6 +161,15 @@ fn judge(samples: &[&CheckSample], values: &[f64], estimate: Estimate, is_steady
             (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
         }
         Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),
+        Verdict::Pass if rests_on_one_outcome(rule, values) => (Verdict::Inconclusive, ONE_OUTCOME.to_owned()),
+        Verdict::Pass if has_unmeasured_time(samples) => {
+            let count = samples.len() - values.len();
+            let reason = format!(
+                "the time was not measured in {count} of {} replications, in which its start or end did not occur",
+                samples.len()
+            );
+            (Verdict::Inconclusive, reason)
+        }
         verdict if estimate.value.is_infinite() => (verdict, "no request succeeded".to_owned()),
         verdict => (verdict, String::new()),
     }
@@ -212,6 +222,22 @@ fn has_few_trials(samples: &[&CheckSample], value: f64) -> bool {
     let hits = (value / 100.0 * trials as f64).round() as u64;
     let range = Interval::share(hits.min(trials), trials, LEVEL);
     range.is_some_and(|range| samples[0].rule.verdict(100.0 * range.low, 100.0 * range.high) != Verdict::Pass)
+}
+
+/// Whether a single yes-or-no outcome is too little evidence for the limit on its probability. One rollback shows that
+/// the probability is above 0, but not that it is above 0.9.
+fn rests_on_one_outcome(rule: &Rule, values: &[f64]) -> bool {
+    let ([outcome], PROBABILITY) = (values, rule.unit.as_str()) else { return false };
+    let range = Interval::share(u64::from(*outcome > 0.0), 1, LEVEL);
+    range.is_some_and(|range| rule.verdict(range.low, range.high) != Verdict::Pass)
+}
+
+/// Whether a replication lacks a time that has an upper limit. For example, a release that is never rolled back has no
+/// `detect` time, so the mean of the other replications is too low. Alerts have their own [`AlertSample::objection`].
+fn has_unmeasured_time(samples: &[&CheckSample]) -> bool {
+    let rule = &samples[0].rule;
+    let is_missing = |sample: &&CheckSample| sample.observation == Observation::Missing && sample.alerts.is_none();
+    rule.unit == "s" && rule.below.is_some() && samples.iter().any(is_missing)
 }
 
 impl Rule {
