@@ -16,8 +16,9 @@ pub(crate) enum Exit {
     /// A comparison or a review found a regression, a result differs from its snapshot by more than is allowed, or a
     /// file is not formatted.
     Regression = 4,
-    /// A check failed, an audit found a weak point, a search found a violated goal, a load is above the capacity, a task is not solved, a
-    /// durability target is missed, a scenario does not predict a load test, or a strict import left something out.
+    /// A check failed, an audit found a weak point, a search found a violated goal, a load is above the capacity, a
+    /// task is not solved, a durability target is missed, a scenario does not predict a load test, or a strict import
+    /// left something out. An inconclusive result also has this code if `--fail-on-inconclusive` applies.
     CheckFailed = 99,
     /// The command was interrupted with Ctrl-C. Completed work is kept.
     Interrupted = 130,
