@@ -514,15 +514,48 @@ fn losing_the_address_of_a_dependency_is_not_a_pass() {
     assert_inconclusive(&scratch, "web no longer has the address of");
 }
 
+/// A Deployment and its Service. `addresses` such as `TAX=tax` become variables such as `TAX_URL=http://tax:8080`.
+fn workload(name: &str, addresses: &str) -> String {
+    let variable = |(key, host)| format!("{{name: {key}_URL, value: 'http://{host}:8080'}}");
+    let variables = Vec::from_iter(addresses.split(' ').filter_map(|own| own.split_once('=')).map(variable));
+    let service = "kind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}\n";
+    format!("{}          env: [{}]\n---\napiVersion: v1\n{service}", web(3), variables.join(", ")).replace("web", name)
+}
+
+#[test]
+fn an_address_that_points_to_another_service_is_lost() {
+    let others = [workload("orders", "STOCK=stock"), workload("stock", "")].join("---\n");
+    let scratch = Scratch::repository(&[("web.yaml", &workload("web", "ORDERS=orders")), ("others.yaml", &others)]);
+    scratch.write("web.yaml", &workload("web", "ORDERS=stock"));
+    assert_inconclusive(&scratch, "web no longer has the address of orders");
+}
+
+#[test]
+fn a_new_namespace_or_domain_in_an_address_needs_confirmation() {
+    for (namespace, host, code) in [
+        ("shop", "stock.shop.svc.cluster.local", 0),
+        ("shop", "stock.shop", 0),
+        ("shop", "stock.shop.svc.cluster.locl", 4),
+        ("''", "stock.staging.svc.cluster.local", 4),
+    ] {
+        let files = |host: &str| {
+            let text = [workload("web", &format!("STOCK={host}")), workload("stock", "")].join("---\n");
+            text.replace("metadata: {name:", &format!("metadata: {{namespace: {namespace}, name:"))
+                .replace("\nmetadata:\n", &format!("\nmetadata:\n  namespace: {namespace}\n"))
+        };
+        let scratch = Scratch::repository(&[("shop.yaml", &files("stock"))]);
+        scratch.write("shop.yaml", &files(host));
+        let review = scratch.json(code, REVIEW);
+        assert_eq!(
+            review["changes"][0]["reason"].to_string().contains("namespace and domain"),
+            code == 4,
+            "{review:#}"
+        );
+    }
+}
+
 #[test]
 fn accepting_a_new_dependency_does_not_excuse_a_lost_address() {
-    let workload = |name: &str, addresses: &str| {
-        let variable = |(key, host)| format!("{{name: {key}_URL, value: 'http://{host}:8080'}}");
-        let variables = Vec::from_iter(addresses.split(' ').filter_map(|own| own.split_once('=')).map(variable));
-        let service = "kind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}\n";
-        let text = format!("{}          env: [{}]\n---\napiVersion: v1\n{service}", web(3), variables.join(", "));
-        text.replace("web", name)
-    };
     let others = [workload("tax", ""), workload("pricing", "")].join("---\n");
     for addresses in ["TAX=tax", "PRICING=localhost TAX=tax"] {
         let scratch =
@@ -550,7 +583,8 @@ fn a_lost_address_counts_although_something_else_names_the_callee() {
         (pricing.clone(), local(&pricing), true),
         (pricing.clone(), String::new(), true),
         (pricing.clone() + &quotes, pricing.clone() + &local(&quotes), true),
-        (pricing.clone(), quotes.clone(), false),
+        (pricing.clone(), quotes.clone(), true),
+        (pricing.clone(), pricing.replace("8080", "8080/v2"), false),
     ] {
         let scratch = Scratch::repository(&[("compose.yaml", &compose(&old))]);
         scratch.write("compose.yaml", &compose(&new));

@@ -56,6 +56,8 @@ pub(super) enum Target {
 #[derive(Clone, Debug)]
 pub(super) struct Mention {
     pub(super) target: Target,
+    /// The host name as it is written, in lower case. Empty if there is none, or if it is secret.
+    pub(super) host: String,
     pub(super) port: Option<u16>,
     /// Where the address was found: a variable's name, [`ARGUMENTS`], a file's path or a Compose key.
     pub(super) by: String,
@@ -184,6 +186,7 @@ impl Mention {
     pub(super) fn new(target: Target, by: &str, origin: &Origin) -> Mention {
         Mention {
             target,
+            host: String::new(),
             port: None,
             by: by.to_owned(),
             origin: origin.clone(),
@@ -342,12 +345,13 @@ impl Resolver<'_> {
             }
         };
         let is_telemetry = variable.is_telemetry() || key.is_telemetry();
-        Some(Mention { port: address.port, is_telemetry, doubt, ..Mention::new(target, by, origin) })
+        let host = address.host.to_ascii_lowercase();
+        Some(Mention { host, port: address.port, is_telemetry, doubt, ..Mention::new(target, by, origin) })
     }
 }
 
 /// Redacts an address from a Secret, keeping only the imported service that it refers to.
 fn redact(mention: Mention) -> Mention {
     let target = if mention.service().is_some() { mention.target } else { Target::SecretHost };
-    Mention { target, port: None, ..mention }
+    Mention { target, host: String::new(), port: None, ..mention }
 }

@@ -105,22 +105,6 @@ impl Snapshot {
         self.imported.missing_settings()
     }
 
-    /// The settings that hold an address here, but none in `new`, as (caller, setting, target). A setting that was only
-    /// renamed is not among them.
-    #[doc(hidden)]
-    pub fn lost_addresses(&self, new: &Snapshot) -> Vec<(&str, &str, &str)> {
-        let before = self.imported.system.address_settings();
-        let after = new.imported.system.address_settings();
-        let kept = BTreeSet::from_iter(after.iter().map(|(caller, setting, _)| (*caller, *setting)));
-        let added = after.iter().filter(|address| !before.contains(*address));
-        let gained = BTreeSet::from_iter(added.map(|(caller, _, target)| (*caller, *target)));
-        let mut lost = Vec::from_iter(before.iter().copied());
-        lost.retain(|&(caller, setting, target)| {
-            !kept.contains(&(caller, setting)) && !gained.contains(&(caller, target))
-        });
-        lost
-    }
-
     /// A file in the imported folder that describes a deployment in an unsupported format, such as Terraform.
     #[doc(hidden)]
     pub fn other_deployment(&self) -> Option<&str> {

@@ -112,24 +112,6 @@ impl System {
         self.graph.callees(caller).chain(stores.map(String::as_str))
     }
 
-    /// Each configured address as (caller, setting, target), such as `("web", "PRICING_URL", "pricing")`. An address of
-    /// a Service has one entry for each workload behind it. An order of startup, such as `depends_on`, has none.
-    pub(crate) fn address_settings(&self) -> BTreeSet<(&str, &str, &str)> {
-        let mut found = BTreeSet::new();
-        for address in self.used_addresses.iter().filter(|address| !address.is_guess) {
-            let workloads = self.service(&address.service).into_iter().flat_map(|service| &service.workloads);
-            found.extend(workloads.map(|target| (address.caller.as_str(), address.by.as_str(), target.as_str())));
-        }
-        for (caller, outgoing) in &self.graph.outgoing {
-            let outside = outgoing.edges.iter().filter(|edge| edge.callees.is_empty());
-            found.extend(outside.map(|edge| (caller.as_str(), edge.variable.as_str(), edge.host.as_str())));
-        }
-        found
-            .extend(self.store_uses.iter().map(|own| (own.caller.as_str(), own.variable.as_str(), own.store.as_str())));
-        found.retain(|(_, setting, _)| !setting.is_empty());
-        found
-    }
-
     /// The name of the dummy service that is generated when the imported files contain no application.
     pub(crate) fn placeholder_name(&self) -> String {
         if self.workload("app").is_some() { "placeholder-app" } else { "app" }.to_owned()

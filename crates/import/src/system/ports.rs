@@ -61,6 +61,8 @@ impl PodPorts {
 pub(crate) struct UsedAddress {
     pub(crate) caller: String,
     pub(crate) service: String,
+    /// The host name as it is written. Empty if it is secret.
+    pub(crate) host: String,
     pub(crate) port: Option<u16>,
     /// The variable or file that contains the address, or `args`.
     pub(crate) by: String,

@@ -3,22 +3,33 @@
 //! If `PRICING_URL` is deleted or set to localhost, the simulated caller stops calling `pricing` and looks healthier.
 //! The real code may still make that call, and fail.
 
+use std::collections::BTreeSet;
+
 use gameday_experiments::drills::Part;
 use import::changes::Change;
-use import::layout::Snapshot;
+use import::layout::{AddressSetting, Snapshot};
 
 use super::scope::edges;
 use super::shared_conditions::Candidate;
 
 pub(super) struct LostAddresses<'a> {
     old_files: &'a Snapshot,
-    /// The settings that no longer hold an address, as (caller, setting, former target).
-    settings: Vec<(&'a str, &'a str, &'a str)>,
+    old: BTreeSet<AddressSetting<'a>>,
+    new: BTreeSet<AddressSetting<'a>>,
+    /// The addresses that only the old version has.
+    removed: Vec<AddressSetting<'a>>,
 }
 
 impl<'a> LostAddresses<'a> {
-    pub(super) fn between(old_files: &'a Snapshot, new_files: &Snapshot) -> LostAddresses<'a> {
-        LostAddresses { old_files, settings: old_files.lost_addresses(new_files) }
+    pub(super) fn between(old_files: &'a Snapshot, new_files: &'a Snapshot) -> LostAddresses<'a> {
+        let [old, new] = [old_files, new_files].map(Snapshot::address_settings);
+        let removed = old.difference(&new).copied().collect();
+        LostAddresses { old_files, old, new, removed }
+    }
+
+    /// The addresses that the setting of `old` holds in the new version.
+    fn replacements(&self, old: &AddressSetting<'_>) -> Vec<&AddressSetting<'a>> {
+        self.new.iter().filter(|new| new.caller == old.caller && new.setting == old.setting).collect()
     }
 
     /// A condition for each service that no longer calls another. `base` was imported from the old files.
@@ -29,10 +40,12 @@ impl<'a> LostAddresses<'a> {
         // A server outside the files vanishes with its address. The removal of a workload is a doubt already.
         let is_outside =
             |part: &Part| matches!(part, Part::Service(name) if self.old_files.place_of(name, None).is_none());
-        // The same setting points to a new callee, as in a blue-green switch or behind a new proxy.
+        // The same host name leads to a new callee, as when a Service switches from blue to green.
         let is_redirected = |caller: &Part, callee: &Part| {
+            let mut removed =
+                self.removed.iter().filter(|old| (old.caller, old.callee) == (caller.name(), callee.name()));
             after.keys().any(|edge| edge.0 == *caller && !before.contains_key(edge))
-                && !self.settings.iter().any(|(from, _, to)| *from == caller.name() && *to == callee.name())
+                && removed.all(|old| self.replacements(old).iter().any(|new| new.host == old.host))
         };
         let is_lost = |edge: &&(Part, Part)| {
             let (caller, callee) = edge;
@@ -50,13 +63,25 @@ impl<'a> LostAddresses<'a> {
         before.keys().filter(is_lost).map(condition).collect()
     }
 
-    /// Explains the risk of a `change` that removes an address without changing the scenario. The simulated call remains
-    /// if a second variable or a `depends_on` entry names the same callee.
+    /// Explains the risk of a `change` to an address that leaves the scenario as it is.
+    ///
+    /// The simulated call remains if a second variable or a `depends_on` entry names the same callee. It also remains if
+    /// the host gets a namespace or a cluster domain that the files can neither confirm nor rule out.
     pub(super) fn reason(&self, change: &Change) -> Option<String> {
-        let is_changed = |setting: &str| {
-            change.field.contains(&format!("[{setting}]")) || change.field.ends_with(&format!(".{setting}"))
+        let is_changed = |old: &&AddressSetting<'_>| {
+            change.field.contains(&format!("[{}]", old.setting)) || change.field.ends_with(&format!(".{}", old.setting))
         };
-        let (caller, _, callee) = self.settings.iter().find(|(_, setting, _)| is_changed(setting))?;
-        Some(format!("it is safe only if {caller} does not use this setting to reach {callee}"))
+        self.removed.iter().filter(is_changed).find_map(|old| {
+            let (caller, callee) = (old.caller, old.callee);
+            let replacements = self.replacements(old);
+            if replacements.is_empty() {
+                return Some(format!("it is safe only if {caller} does not use this setting to reach {callee}"));
+            }
+            let is_unconfirmed = replacements
+                .into_iter()
+                .any(|new| new.callee == callee && new.host.contains('.') && !self.old.contains(new));
+            is_unconfirmed
+                .then(|| format!("it is safe only if {callee} has the namespace and domain of the new address"))
+        })
     }
 }
