@@ -36,6 +36,9 @@ impl StudyVerdict {
         let reason = match &assessed.answer {
             Answer::Recommended(point) => match assessed.points[*point].as_ref().map(first_reason) {
                 None => "an earlier release stored the runs, without their checks; run the sweep again".to_owned(),
+                Some(None) if assessed.varies_demands => {
+                    format!("each load and fault has a configuration that passes, such as {}", label(*point))
+                }
                 Some(None) => format!("{} passes", label(*point)),
                 Some(Some(reason)) => format!("with {}, {reason}", label(*point)),
             },

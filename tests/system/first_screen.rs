@@ -182,6 +182,20 @@ fn tune_does_not_pass_by_choosing_the_lightest_load() {
 }
 
 #[test]
+fn a_sweep_of_sizes_and_faults_names_a_size_that_survives_the_worst() {
+    let scratch = Scratch::new("first-screen-severities", "api.ron", OVERLOADED);
+    let sweep = "sweep api.ron --set params.outage=20s --param faults[0].what=Slow(1.5),Slow(8.0) \
+                 --param services.api.replicas=2,12 --reps 2 --format json";
+    let arguments = Vec::from_iter(sweep.split(' ').chain(["--goal", "min replica_hours"]));
+    let results: serde_json::Value = serde_json::from_slice(&scratch.run(&arguments).stdout).unwrap();
+    assert!(results["reason"].as_str().unwrap().ends_with("such as what=Slow(8.0) replicas=12"), "{results:#}");
+    let label =
+        |winner: &serde_json::Value| results["points"][winner["best"].as_u64().unwrap() as usize]["label"].clone();
+    let winners = Vec::from_iter(results["winners"].as_array().unwrap().iter().map(label));
+    assert_eq!(winners, ["Slow(1.5), 2", "Slow(8.0), 12"]);
+}
+
+#[test]
 fn a_sweep_of_sizes_and_loads_names_the_best_size_for_each_load() {
     let scratch = Scratch::new("first-screen-winners", "api.ron", OVERLOADED);
     let sweep = "sweep api.ron --param params.load=40/s,200/s --param services.api.replicas=2,6,12 --reps 2";

@@ -104,7 +104,15 @@ fn ranked_groups(plan: &Plan, samples: &[Vec<Sample>]) -> Vec<Vec<usize>> {
     }
     // In a small sample, most configurations have no alternative to be ranked against.
     let has_alternatives = by_load.len() > 1 && 2 * by_load.len() <= by_load.values().map(Vec::len).sum();
-    if has_alternatives && !plan.compares { by_load.into_values().collect() } else { plan.groups.clone() }
+    let compares_demands = plan.groups.iter().all(|group| {
+        let distinct = BTreeSet::from_iter(group.iter().map(|point| demands(&samples[*point])));
+        distinct.len() == group.len()
+    });
+    if has_alternatives && (!plan.compares || compares_demands) {
+        by_load.into_values().collect()
+    } else {
+        plan.groups.clone()
+    }
 }
 
 /// Compares the configuration `best` with each of `others` on the metric at index `metric`.

@@ -49,7 +49,9 @@ impl StudyAssessment {
     pub fn new(plan: &Plan, samples: &[Vec<Sample>], results: &StudyResults) -> StudyAssessment {
         let points: Vec<_> = samples.iter().map(|samples| assessment(samples)).collect();
         let demands = Vec::from_iter(samples.iter().map(|samples| demands(samples)));
-        let groups = alternatives(plan, results, &demands);
+        let mut groups = alternatives(plan, results, &demands);
+        // A pass names the choice of the first group, which should face the hardest demands and not the lightest.
+        groups.sort_by_key(|group| group.iter().filter(|point| passes(&points[**point])).count());
         let all = Vec::from_iter(0..points.len());
         let is_whole_grid = is_grid(results, &all, &Vec::from_iter(0..results.factors.len()));
         let is_choice = |factor: &usize| groups.iter().any(|group| varies_in(results, group, *factor));
