@@ -531,6 +531,26 @@ fn an_address_that_points_to_another_service_is_lost() {
 }
 
 #[test]
+fn an_address_whose_call_remains_can_still_be_broken() {
+    let others = ["cart", "orders", "stock"].map(|name| workload(name, "")).join("---\n");
+    let old = workload("web", "CART=cart ORDERS=orders")
+        .replace("          env:", "          args: ['--stock-addr=stock:8080']\n          env:");
+    let swapped = old.replace("//cart", "//old").replace("//orders", "//cart").replace("//old", "//orders");
+    for (new, reason) in [
+        (swapped, Some("does not use this setting to reach cart")),
+        (old.replace("--stock-addr", "--stok-addr"), Some("does not use this setting to reach stock")),
+        (old.replace("http://cart", "https://cart"), Some("cart answers on the scheme and port")),
+        (old.replace("=stock:8080", "=stock"), Some("stock answers on the scheme and port")),
+        (old.replace("-addr=", "-addr', '"), None),
+    ] {
+        let scratch = Scratch::repository(&[("web.yaml", &old), ("others.yaml", &others)]);
+        scratch.write("web.yaml", &new);
+        let review = scratch.json(if reason.is_some() { 4 } else { 0 }, REVIEW);
+        assert!(reason.is_none_or(|reason| review["changes"].to_string().contains(reason)), "{review:#}");
+    }
+}
+
+#[test]
 fn a_new_namespace_or_domain_in_an_address_needs_confirmation() {
     for (namespace, host, code) in [
         ("shop", "stock.shop.svc.cluster.local", 0),

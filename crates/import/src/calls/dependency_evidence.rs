@@ -8,7 +8,7 @@ use super::address_setting_names::Name;
 use super::addresses::{self, Address};
 use super::hosts::{Host, Hosts};
 use crate::applications::role_of_image;
-use crate::system::{MountedFile, Program, Role, Variable, Workload};
+use crate::system::{MountedFile, Program, Role, Variable, Workload, WrittenAddress};
 use crate::value_origin::{Origin, Sourced};
 use crate::yaml::shown_key;
 
@@ -56,8 +56,7 @@ pub(super) enum Target {
 #[derive(Clone, Debug)]
 pub(super) struct Mention {
     pub(super) target: Target,
-    /// The host name as it is written, in lower case. Empty if there is none, or if it is secret.
-    pub(super) host: String,
+    pub(super) written: WrittenAddress,
     pub(super) port: Option<u16>,
     /// Where the address was found: a variable's name, [`ARGUMENTS`], a file's path or a Compose key.
     pub(super) by: String,
@@ -186,7 +185,7 @@ impl Mention {
     pub(super) fn new(target: Target, by: &str, origin: &Origin) -> Mention {
         Mention {
             target,
-            host: String::new(),
+            written: WrittenAddress::default(),
             port: None,
             by: by.to_owned(),
             origin: origin.clone(),
@@ -345,13 +344,17 @@ impl Resolver<'_> {
             }
         };
         let is_telemetry = variable.is_telemetry() || key.is_telemetry();
-        let host = address.host.to_ascii_lowercase();
-        Some(Mention { host, port: address.port, is_telemetry, doubt, ..Mention::new(target, by, origin) })
+        let written = WrittenAddress {
+            key: address.key.to_owned(),
+            scheme: address.scheme.to_ascii_lowercase(),
+            host: address.host.to_ascii_lowercase(),
+        };
+        Some(Mention { written, port: address.port, is_telemetry, doubt, ..Mention::new(target, by, origin) })
     }
 }
 
 /// Redacts an address from a Secret, keeping only the imported service that it refers to.
 fn redact(mention: Mention) -> Mention {
     let target = if mention.service().is_some() { mention.target } else { Target::SecretHost };
-    Mention { target, host: String::new(), port: None, ..mention }
+    Mention { target, written: WrittenAddress::default(), port: None, ..mention }
 }

@@ -139,8 +139,8 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
                 let by = mention.by.clone();
                 let origin = mention.origin.clone();
                 let is_guess = mention.is_in_code || (*strength == Strength::Startup && container.is_none());
-                let (host, port) = (mention.host.clone(), mention.port);
-                system.used_addresses.push(UsedAddress { caller, service, host, port, by, origin, is_guess });
+                let (written, port) = (mention.written.clone(), mention.port);
+                system.used_addresses.push(UsedAddress { caller, service, written, port, by, origin, is_guess });
             }
             let Some((container, _)) = *container else { continue };
             if seen.insert(to) {

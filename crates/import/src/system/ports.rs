@@ -61,14 +61,22 @@ impl PodPorts {
 pub(crate) struct UsedAddress {
     pub(crate) caller: String,
     pub(crate) service: String,
-    /// The host name as it is written. Empty if it is secret.
-    pub(crate) host: String,
+    pub(crate) written: WrittenAddress,
     pub(crate) port: Option<u16>,
     /// The variable or file that contains the address, or `args`.
     pub(crate) by: String,
     pub(crate) origin: Origin,
     /// Whether the address is from `depends_on`, `links`, a wait command or source code, so requests may not use it.
     pub(crate) is_guess: bool,
+}
+
+/// The parts of an address as its setting has them. All are empty if the address is secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct WrittenAddress {
+    /// The nearest key or flag before the address, such as `--stock-addr`.
+    pub(crate) key: String,
+    pub(crate) scheme: String,
+    pub(crate) host: String,
 }
 
 /// The default port of a URL scheme.

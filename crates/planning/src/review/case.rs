@@ -146,7 +146,7 @@ impl Case<'_> {
                 true => Some("the assumptions replace what it sets".to_owned()),
                 false => blind_spots::reason(change, is_modelled, &versions.renames),
             };
-            let reason = reason.or_else(|| lost.as_ref().filter(|_| !is_modelled)?.reason(change));
+            let reason = reason.or_else(|| lost.as_ref()?.reason(change, is_modelled, &versions.renames));
             review.changes.push(ReviewedChange::new(change.clone(), is_modelled, reason));
         }
         Ok(modelled)

@@ -9,6 +9,7 @@ use gameday_experiments::drills::Part;
 use import::changes::Change;
 use import::layout::{AddressSetting, Snapshot};
 
+use super::renames::Rename;
 use super::scope::edges;
 use super::shared_conditions::Candidate;
 
@@ -29,7 +30,7 @@ impl<'a> LostAddresses<'a> {
 
     /// The addresses that the setting of `old` holds in the new version.
     fn replacements(&self, old: &AddressSetting<'_>) -> Vec<&AddressSetting<'a>> {
-        self.new.iter().filter(|new| new.caller == old.caller && new.setting == old.setting).collect()
+        self.new.iter().filter(|new| (new.caller, new.setting, new.key) == (old.caller, old.setting, old.key)).collect()
     }
 
     /// A condition for each service that no longer calls another. `base` was imported from the old files.
@@ -63,25 +64,35 @@ impl<'a> LostAddresses<'a> {
         before.keys().filter(is_lost).map(condition).collect()
     }
 
-    /// Explains the risk of a `change` to an address that leaves the scenario as it is.
+    /// Explains the risk of a `change` to an address whose simulated call remains.
     ///
-    /// The simulated call remains if a second variable or a `depends_on` entry names the same callee. It also remains if
-    /// the host gets a namespace or a cluster domain that the files can neither confirm nor rule out.
-    pub(super) fn reason(&self, change: &Change) -> Option<String> {
+    /// For example, the call remains if a second variable or a `depends_on` entry names the same callee.
+    pub(super) fn reason(&self, change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<String> {
         let is_changed = |old: &&AddressSetting<'_>| {
-            change.field.contains(&format!("[{}]", old.setting)) || change.field.ends_with(&format!(".{}", old.setting))
+            let field = format!("{}[", change.field);
+            field.contains(&format!("[{}]", old.setting)) || field.contains(&format!(".{}[", old.setting))
         };
-        self.removed.iter().filter(is_changed).find_map(|old| {
-            let (caller, callee) = (old.caller, old.callee);
-            let replacements = self.replacements(old);
-            if replacements.is_empty() {
-                return Some(format!("it is safe only if {caller} does not use this setting to reach {callee}"));
-            }
-            let is_unconfirmed = replacements
-                .into_iter()
-                .any(|new| new.callee == callee && new.host.contains('.') && !self.old.contains(new));
-            is_unconfirmed
-                .then(|| format!("it is safe only if {callee} has the namespace and domain of the new address"))
-        })
+        let is_still_called = |old: &&AddressSetting<'_>| {
+            !is_modelled || self.new.iter().any(|new| (new.caller, new.callee) == (old.caller, old.callee))
+        };
+        let keeps_name = |old: &&AddressSetting<'_>| renames.iter().all(|rename| rename.old != old.callee);
+        self.removed.iter().filter(is_changed).filter(is_still_called).filter(keeps_name).find_map(|old| self.risk(old))
+    }
+
+    /// What must be true for the caller to do without the address `old`, unless the files show that it can.
+    fn risk(&self, old: &AddressSetting<'_>) -> Option<String> {
+        let (caller, callee) = (old.caller, old.callee);
+        let mut successors = self.replacements(old);
+        successors.retain(|new| new.callee == callee || new.host == old.host);
+        if successors.is_empty() {
+            return Some(format!("it is safe only if {caller} does not use this setting to reach {callee}"));
+        }
+        successors.retain(|new| !self.old.contains(*new));
+        if successors.iter().any(|new| new.host != old.host && new.host.contains('.')) {
+            return Some(format!("it is safe only if {callee} has the namespace and domain of the new address"));
+        }
+        let changes_protocol = successors.iter().any(|new| new.scheme != old.scheme || old.has_port && !new.has_port);
+        changes_protocol
+            .then(|| format!("it is safe only if {callee} answers on the scheme and port of the new address"))
     }
 }
