@@ -615,6 +615,26 @@ fn a_lost_address_counts_although_something_else_names_the_callee() {
 }
 
 #[test]
+fn a_lost_address_counts_however_its_setting_is_written() {
+    for setting in [
+        "environment: ['TAX_URL=http://tax:8080', LOG=info]",
+        "command: [serve, '--tax-addr=tax:8080', '--log=info']",
+        "entrypoint: serve --tax-addr=tax:8080 --log=info",
+    ] {
+        let compose = format!(
+            "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    depends_on: [tax]\n    {setting}\n  \
+             tax:\n    image: shop/tax\n    expose: [8080]\n"
+        );
+        for (old, new, code) in [("tax:8080", "localhost:8080", 4), ("=info", "=debug", 0)] {
+            let scratch = Scratch::repository(&[("compose.yaml", &compose)]);
+            scratch.replace("compose.yaml", old, new);
+            let review = scratch.json(code, REVIEW);
+            assert_eq!(review["changes"].to_string().contains("to reach tax"), code == 4, "{review:#}");
+        }
+    }
+}
+
+#[test]
 fn a_webhook_that_starts_to_fail_closed_is_not_a_pass() {
     let webhook = "---\napiVersion: admissionregistration.k8s.io/v1\nkind: MutatingWebhookConfiguration\n\
                    metadata: {name: pods}\nwebhooks: [{name: pods.example.com, failurePolicy: Ignore}]\n";

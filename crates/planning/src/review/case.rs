@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use import::changes::Action;
+use import::changes::{Action, Change};
 use import::layout::{IS_TEMPLATE, Snapshot};
 use language::text::Diagnostics;
 
@@ -106,7 +106,8 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        review.conditions = conditions(base, intermediates, &review.changes, self.lost_addresses().as_ref());
+        review.conditions =
+            conditions(base, intermediates, &review.changes, self.lost_addresses(&versions.changes).as_ref());
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -139,7 +140,7 @@ impl Case<'_> {
             IntermediateVersions::new(versions, plain, self.head.folder(), head).modelled(trial_runner, &others)
         });
         let hidden = hidden.transpose()?.unwrap_or_default();
-        let lost = self.lost_addresses();
+        let lost = self.lost_addresses(&versions.changes);
         for (index, change) in versions.changes.iter().enumerate() {
             let is_modelled = modelled.contains(&index);
             let reason = match hidden.contains(&index) {
@@ -153,8 +154,8 @@ impl Case<'_> {
     }
 
     /// `None` unless both versions are imported.
-    fn lost_addresses(&self) -> Option<LostAddresses<'_>> {
-        Some(LostAddresses::between(self.base.snapshot()?, self.head.snapshot()?))
+    fn lost_addresses(&self, changes: &[Change]) -> Option<LostAddresses<'_>> {
+        Some(LostAddresses::between(self.base.snapshot()?, self.head.snapshot()?, changes))
     }
 
     fn add_mistakes(

@@ -19,13 +19,19 @@ pub(super) struct LostAddresses<'a> {
     new: BTreeSet<AddressSetting<'a>>,
     /// The addresses that only the old version has.
     removed: Vec<AddressSetting<'a>>,
+    /// The removed addresses whose setting no change names, as in `environment[0]`. Any change may have removed them.
+    unattributed: BTreeSet<AddressSetting<'a>>,
 }
 
 impl<'a> LostAddresses<'a> {
-    pub(super) fn between(old_files: &'a Snapshot, new_files: &'a Snapshot) -> LostAddresses<'a> {
+    pub(super) fn between(old_files: &'a Snapshot, new_files: &'a Snapshot, changes: &[Change]) -> LostAddresses<'a> {
         let [old, new] = [old_files, new_files].map(Snapshot::address_settings);
-        let removed = old.difference(&new).copied().collect();
-        LostAddresses { old_files, old, new, removed }
+        let removed = Vec::from_iter(old.difference(&new).copied());
+        let is_unattributed = |address: &&AddressSetting<'_>| {
+            new_files.place_of(address.caller, None).is_some() && !changes.iter().any(|change| names(change, address))
+        };
+        let unattributed = removed.iter().filter(is_unattributed).copied().collect();
+        LostAddresses { old_files, old, new, removed, unattributed }
     }
 
     /// The addresses that the setting of `old` holds in the new version.
@@ -68,10 +74,7 @@ impl<'a> LostAddresses<'a> {
     ///
     /// For example, the call remains if a second variable or a `depends_on` entry names the same callee.
     pub(super) fn reason(&self, change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<String> {
-        let is_changed = |old: &&AddressSetting<'_>| {
-            let field = format!("{}[", change.field);
-            field.contains(&format!("[{}]", old.setting)) || field.contains(&format!(".{}[", old.setting))
-        };
+        let is_changed = |old: &&AddressSetting<'_>| names(change, old) || self.unattributed.contains(*old);
         let is_still_called = |old: &&AddressSetting<'_>| {
             !is_modelled || self.new.iter().any(|new| (new.caller, new.callee) == (old.caller, old.callee))
         };
@@ -95,4 +98,10 @@ impl<'a> LostAddresses<'a> {
         changes_protocol
             .then(|| format!("it is safe only if {callee} answers on the scheme and port of the new address"))
     }
+}
+
+/// Whether the field of `change` has the name of the setting that holds `address`.
+fn names(change: &Change, address: &AddressSetting<'_>) -> bool {
+    let field = format!("{}[", change.field);
+    field.contains(&format!("[{}]", address.setting)) || field.contains(&format!(".{}[", address.setting))
 }
