@@ -128,7 +128,7 @@ fn target_ports(system: &System, workload: &Workload) -> Option<Omission> {
 
 /// The ports on which a data store in a Compose project listens, from its options or its image. Returns `None` if they
 /// are unknown, or if its configuration suggests that it may also listen on the port `wanted`.
-fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
+pub(crate) fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     if let Some(port) = store_port(store) {
         return Some(vec![port.value]);
     }

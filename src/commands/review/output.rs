@@ -195,7 +195,8 @@ fn grouped<'a>(changes: impl Iterator<Item = &'a ReviewedChange>) -> Vec<Entry> 
     }
     let one = |(own, others): (&ReviewedChange, usize)| {
         let more = (others > 0).then(|| format!("Likewise in {}.", count(others, "other place")));
-        entry(own, "not-modelled").with(own.reason.clone(), None).with(more, None)
+        let accept = own.reason.as_ref().and_then(|_| how_to_accept(own));
+        entry(own, "not-modelled").with(own.reason.clone(), None).with(more, None).with(accept, None)
     };
     groups.into_iter().map(one).collect()
 }

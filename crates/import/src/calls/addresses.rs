@@ -14,14 +14,24 @@ const NOT_HOSTS: [&str; 8] = ["true", "false", "none", "null", "auto", "off", "d
 const LOWEST_PORT: u16 = 21;
 
 /// An address in a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Address<'a> {
     /// The URL scheme; empty if the address is not a URL.
     pub(super) scheme: &'a str,
     pub(super) host: &'a str,
     pub(super) port: Option<u16>,
+    /// The path of a URL, such as the name of a database, without its query.
+    pub(super) path: &'a str,
     /// The nearest key or flag before the address.
     pub(super) key: &'a str,
+    /// The line that opens the enclosing section of a file, such as `database:` or `[database]`.
+    pub(super) section: &'a str,
+    /// Whether a dot follows the host, so that DNS does not append its search domains.
+    pub(super) is_absolute: bool,
+    /// Whether the scheme ends with `+srv`, so that the host names SRV records.
+    pub(super) is_srv: bool,
+    /// Whether the text has whitespace that a program would not expect. See [`is_padded`].
+    pub(super) is_padded: bool,
 }
 
 fn is_in_name(letter: char) -> bool {
@@ -33,6 +43,8 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
     let mut found = Vec::new();
     let mut key = key;
     let mut scheme = "";
+    let mut is_srv = false;
+    let is_padded = is_padded(text);
     let mut previous = "";
     // Whether the next name would be the value of `key`, or an item of that value if it is a list.
     let mut is_value = true;
@@ -56,8 +68,14 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
             end += 3 + usize::from(is_target) + credentials(authority, false);
             // In `postgresql+asyncpg`, the name after `+` is a driver, so use the name before it as the scheme.
             (scheme, previous) = (if gap == "+" { previous } else { name }, "");
+            is_srv = name == "srv";
             // Record a URL with a port but no host: Helm charts leave the host empty for the user to fill in.
-            found.extend(port(&text[end..]).map(|port| Address { scheme, host: "", port: Some(port), key }));
+            found.extend(port(&text[end..]).map(|port| Address {
+                scheme,
+                port: Some(port),
+                key,
+                ..Address::default()
+            }));
             continue;
         }
         // Treat `tcp:` as a scheme, as in SQL Server's `Server=tcp:db,1433`.
@@ -78,7 +96,17 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
             || is_value && !NOT_HOSTS.iter().any(|word| word.eq_ignore_ascii_case(name)) && Name::new(key).holds_host();
         let is_host = !scheme.is_empty() || (port.is_some() && !gap.ends_with('/')) || is_bare_host();
         if is_host && login == 0 && !is_cut && !name.starts_with('-') && digits(name) != name {
-            found.push(Address { scheme, host: name.trim_end_matches('.'), port, key });
+            found.push(Address {
+                scheme,
+                host: name.trim_end_matches('.'),
+                port,
+                path: path(after),
+                key,
+                section: "",
+                is_absolute: name.ends_with('.'),
+                is_srv,
+                is_padded,
+            });
         }
         end += login + port.filter(|_| login == 0).map_or(0, |_| 1 + digits(&after[1..]).len());
         previous = name;
@@ -106,21 +134,65 @@ fn port(after: &str) -> Option<u16> {
     number.parse().ok().filter(|port| *port >= LOWEST_PORT && !rest[number.len()..].starts_with(is_in_name))
 }
 
+/// Whether `text` is one word with whitespace around it, or a flag and its value with a space instead of `=`.
+fn is_padded(text: &str) -> bool {
+    let mut words = text.split_whitespace();
+    match [words.next(), words.next(), words.next()] {
+        [Some(word), None, _] => word != text,
+        [Some(flag), Some(_), None] => flag.starts_with("--") && !flag.contains('='),
+        _ => false,
+    }
+}
+
+/// Parses the path in `after`, the text that follows a host name.
+fn path(after: &str) -> &str {
+    let rest = after.strip_prefix(':').map_or(after, |rest| &rest[digits(rest).len()..]);
+    // Go's MySQL driver puts the host in parentheses: `tcp(db:3306)/shop`.
+    let rest = rest.trim_start_matches(')');
+    let end = rest.find(|letter| !is_in_name(letter) && !matches!(letter, '/' | '%')).unwrap_or(rest.len());
+    if rest.starts_with('/') { &rest[..end] } else { "" }
+}
+
 /// The addresses in a configuration file.
 pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
     let mut found = Vec::new();
     let mut parent = "";
-    for line in text.lines().map(str::trim) {
-        if line.starts_with(['#', ';']) || line.starts_with("//") {
+    let mut sections = Sections::default();
+    for indented in text.lines() {
+        let line = indented.trim();
+        if line.is_empty() || line.starts_with(['#', ';']) || line.starts_with("//") {
             continue;
         }
         let is_item = line.starts_with("- ") || line.starts_with('"');
-        found.extend(find(if is_item { parent } else { "" }, line));
+        let section = sections.enter(indented);
+        let addresses = find(if is_item { parent } else { "" }, line);
+        found.extend(addresses.into_iter().map(|address| Address { section, ..address }));
         if line.ends_with([':', '[']) {
             parent = line;
         }
     }
     found
+}
+
+/// The open sections of a YAML, JSON or INI file, each with the least indentation of the lines in it.
+#[derive(Default)]
+struct Sections<'a>(Vec<(usize, &'a str)>);
+
+impl<'a> Sections<'a> {
+    /// Reads the next line, and returns the line that opened its innermost section.
+    fn enter(&mut self, indented: &'a str) -> &'a str {
+        let line = indented.trim();
+        // The items of a YAML list need no indentation.
+        let depth = indented.len() - indented.trim_start_matches([' ', '\t', '-']).len();
+        self.0.retain(|(least, _)| depth >= *least);
+        let section = self.0.last().map_or("", |(_, section)| *section);
+        if line.starts_with('[') && line.ends_with(']') {
+            self.0 = vec![(0, line)];
+        } else if line.ends_with(':') || line.ends_with(": {") {
+            self.0.push((depth + 1, line));
+        }
+        section
+    }
 }
 
 /// Finds the addresses in the string literals of a line of source code, or in a line of a settings file.

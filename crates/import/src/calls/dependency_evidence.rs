@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use super::address_setting_names::Name;
 use super::addresses::{self, Address};
@@ -56,7 +57,8 @@ pub(super) enum Target {
 #[derive(Clone, Debug)]
 pub(super) struct Mention {
     pub(super) target: Target,
-    pub(super) written: WrittenAddress,
+    /// `None` for an order of startup, such as `depends_on`.
+    pub(super) written: Option<Arc<WrittenAddress>>,
     pub(super) port: Option<u16>,
     /// Where the address was found: a variable's name, [`ARGUMENTS`], a file's path or a Compose key.
     pub(super) by: String,
@@ -185,7 +187,7 @@ impl Mention {
     pub(super) fn new(target: Target, by: &str, origin: &Origin) -> Mention {
         Mention {
             target,
-            written: WrittenAddress::default(),
+            written: None,
             port: None,
             by: by.to_owned(),
             origin: origin.clone(),
@@ -241,7 +243,9 @@ impl Resolver<'_> {
         if found.is_empty() && secret.is_some() {
             found.extend(hidden.iter().flatten().filter_map(mention).map(redact));
             if hidden.is_none() && name.is_address() && !name.engines().is_empty() {
-                found.push(Mention::new(Target::SecretStore, by, &value.origin));
+                let written = WrittenAddress { setting: by.clone(), key: by.clone(), ..WrittenAddress::default() };
+                let written = Some(Arc::new(written));
+                found.push(Mention { written, ..Mention::new(Target::SecretStore, by, &value.origin) });
             }
         }
         found
@@ -264,16 +268,14 @@ impl Resolver<'_> {
         found
     }
 
-    /// Finds references to imported services in a configuration file. Other hosts are ignored, because they are often
-    /// examples or links.
+    /// Finds the addresses in a configuration file.
     fn file(self, file: &MountedFile, text: &str) -> Vec<Mention> {
         if NOT_CONFIGURATION.iter().any(|extension| file.path.ends_with(extension)) {
             return Vec::new();
         }
         let mention = |address: Address<'_>| self.mention(&address, &Name::default(), &file.path, &file.origin);
-        let local =
-            addresses::in_file(text).into_iter().filter_map(mention).filter(|mention| mention.service().is_some());
-        local.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
+        let found = addresses::in_file(text).into_iter().filter_map(mention);
+        found.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
     }
 
     /// Finds references to imported services in a line of source code.
@@ -330,8 +332,10 @@ impl Resolver<'_> {
                 let is_store = !matches!(address.scheme, "" | "http" | "https" | "ws" | "wss");
                 let is_dependency =
                     if variable.words.is_empty() { key.is_dependency() } else { variable.is_dependency() };
+                let is_connection_string = address.scheme.is_empty() && !variable.engines().is_empty();
                 // Ignore a public URL in a variable such as `HOME_INSTANCE`: it is usually a hyperlink, not an API.
                 let is_link = host == Host::External
+                    && !is_connection_string
                     && !variable.words.is_empty()
                     && !variable.holds_host()
                     && !variable.has("API BACKEND GATEWAY SERVICE");
@@ -344,17 +348,24 @@ impl Resolver<'_> {
             }
         };
         let is_telemetry = variable.is_telemetry() || key.is_telemetry();
+        let mention = Mention::new(target, by, origin);
         let written = WrittenAddress {
+            setting: by.to_owned(),
+            section: address.section.to_owned(),
             key: address.key.to_owned(),
-            scheme: address.scheme.to_ascii_lowercase(),
-            host: address.host.to_ascii_lowercase(),
+            scheme: address.scheme.to_ascii_lowercase() + if address.is_srv { "+srv" } else { "" },
+            host: address.host.to_ascii_lowercase() + if address.is_absolute { "." } else { "" },
+            port: address.port,
+            path: address.path.to_owned(),
+            is_padded: address.is_padded,
+            service: mention.service().map(str::to_owned),
         };
-        Some(Mention { written, port: address.port, is_telemetry, doubt, ..Mention::new(target, by, origin) })
+        Some(Mention { written: Some(Arc::new(written)), port: address.port, is_telemetry, doubt, ..mention })
     }
 }
 
-/// Redacts an address from a Secret, keeping only the imported service that it refers to.
+/// Redacts an address from a Secret, so that a scenario names only the imported service that it refers to.
 fn redact(mention: Mention) -> Mention {
     let target = if mention.service().is_some() { mention.target } else { Target::SecretHost };
-    Mention { target, written: WrittenAddress::default(), port: None, ..mention }
+    Mention { target, port: None, ..mention }
 }

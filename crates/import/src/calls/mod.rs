@@ -55,6 +55,10 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
     let mut clues: Vec<Vec<Clue>> = system.workloads.iter().map(|workload| scanner.clues(workload)).collect();
     let servers = metric_servers(system, &hosts);
     list_calls(system, &clues);
+    // An outside host in a configuration file is often an example or a link, so it does not become a call.
+    for of_workload in &mut clues {
+        of_workload.retain(|clue| clue.container.is_some() || clue.mention.service().is_some());
+    }
     system.scaling.metric_servers = servers;
 
     let survey = Survey::new(system);
@@ -121,6 +125,10 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
     let mut possible = 0;
     for (index, own) in clues.iter().enumerate() {
         let from = system.workloads[index].name.clone();
+        let configured = own.iter().filter(|clue| !clue.mention.is_telemetry && !clue.mention.is_in_code);
+        let written =
+            configured.filter_map(|clue| Some((clue.mention.written.clone()?, clue.strength == Strength::Startup)));
+        system.written_addresses.insert(from.clone(), written.collect());
         let mut seen = BTreeSet::new();
         for Clue { mention, container, strength } in own {
             let Some(to) = mention.service() else { continue };
@@ -139,8 +147,8 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
                 let by = mention.by.clone();
                 let origin = mention.origin.clone();
                 let is_guess = mention.is_in_code || (*strength == Strength::Startup && container.is_none());
-                let (written, port) = (mention.written.clone(), mention.port);
-                system.used_addresses.push(UsedAddress { caller, service, written, port, by, origin, is_guess });
+                let port = mention.port;
+                system.used_addresses.push(UsedAddress { caller, service, port, by, origin, is_guess });
             }
             let Some((container, _)) = *container else { continue };
             if seen.insert(to) {

@@ -3,6 +3,7 @@
 //! YAML is compared field by field, so formatting, comments and the file that holds an object do not count. Other
 //! files are compared line by line. Charts and overlays are compared as they are rendered.
 
+mod addresses;
 mod apply;
 mod equivalence;
 mod helm_and_kustomize_origins;

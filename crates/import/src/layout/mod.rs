@@ -18,7 +18,6 @@
 //! # Ok::<(), import::ImportError>(())
 //! ```
 
-mod address_settings;
 mod application_names;
 mod compose;
 mod configuration_snapshot;
@@ -53,7 +52,6 @@ use std::time::Duration;
 use serde::Serialize;
 use sim_core::order::Order;
 
-pub use self::address_settings::AddressSetting;
 pub use self::configuration_snapshot::Snapshot;
 pub use self::disk::{Disk, read_to_end};
 use self::paths::{join, shown};

@@ -62,7 +62,7 @@ pub(crate) struct Variable {
     pub(crate) secret: Option<Secret>,
 }
 
-/// A secret value that must not appear in any output. It may be used only to search for service names.
+/// A secret value that must not appear in any output. It may be used only to find and compare addresses.
 #[derive(Clone)]
 pub(crate) struct Secret(Option<Arc<str>>);
 

@@ -120,6 +120,10 @@ pub struct System {
     /// The Service addresses found in the workloads' settings, except those for telemetry.
     #[serde(skip)]
     pub(crate) used_addresses: Vec<super::UsedAddress>,
+    /// The addresses that each workload is configured to call, inside or outside the files. Each comes with whether
+    /// only an init container uses it.
+    #[serde(skip)]
+    pub(crate) written_addresses: BTreeMap<String, Vec<(std::sync::Arc<WrittenAddress>, bool)>>,
 }
 
 /// A note to the user about the imported files.

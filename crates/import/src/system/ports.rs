@@ -1,5 +1,7 @@
 //! The ports of pods and Services, and the addresses that refer to them.
 
+use std::fmt;
+
 use super::{Service, Workload};
 use crate::value_origin::Origin;
 
@@ -61,7 +63,6 @@ impl PodPorts {
 pub(crate) struct UsedAddress {
     pub(crate) caller: String,
     pub(crate) service: String,
-    pub(crate) written: WrittenAddress,
     pub(crate) port: Option<u16>,
     /// The variable or file that contains the address, or `args`.
     pub(crate) by: String,
@@ -70,13 +71,29 @@ pub(crate) struct UsedAddress {
     pub(crate) is_guess: bool,
 }
 
-/// The parts of an address as its setting has them. All are empty if the address is secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// An address as its setting has it, for comparison with another version. It may be secret, so no output may show it.
+#[derive(Clone, Default)]
 pub(crate) struct WrittenAddress {
+    /// The variable or file that contains the address, or `args`.
+    pub(crate) setting: String,
+    /// The line that opens the enclosing section of a file, such as `database:`.
+    pub(crate) section: String,
     /// The nearest key or flag before the address, such as `--stock-addr`.
     pub(crate) key: String,
     pub(crate) scheme: String,
     pub(crate) host: String,
+    pub(crate) port: Option<u16>,
+    pub(crate) path: String,
+    /// Whether the setting has stray whitespace, such as a final line break.
+    pub(crate) is_padded: bool,
+    /// The Service that the host names, if it is in the files.
+    pub(crate) service: Option<String>,
+}
+
+impl fmt::Debug for WrittenAddress {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("WrittenAddress").finish_non_exhaustive()
+    }
 }
 
 /// The default port of a URL scheme.

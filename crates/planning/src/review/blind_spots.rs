@@ -14,6 +14,8 @@ const RUN_LIMITS: [&str; 4] = ["DeadlineSeconds", "concurrencyPolicy", "backoffL
 const PLACEMENT: [&str; 4] = [".nodeSelector", ".nodeName", ".affinity", ".runtimeClassName"];
 /// The endings of the annotations that make a cloud load balancer public or internal.
 const EXPOSURE: [&str; 4] = ["/scheme", "-load-balancer-scheme", "-load-balancer-internal", "/load-balancer-type"];
+/// The fields of a pod or a Compose service that decide what a host name resolves to.
+const RESOLUTION: [&str; 6] = ["dnsPolicy", "dnsConfig", "hostAliases", "dns", "dns_search", "extra_hosts"];
 /// The Kubernetes kinds that are safe to rename: they hold no data, and only other imported settings refer to their
 /// names.
 const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget HorizontalPodAutoscaler Ingress HTTPRoute \
@@ -37,6 +39,12 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
     match (kind, section) {
         (_, "spec") if change.field.contains(".imagePullSecrets") && is_removed => {
             Some("it is safe only if the nodes can pull the images without it")
+        }
+        (_, "spec") | ("", "services") if !is_modelled && changes_resolution(change) => {
+            Some("it is safe only if host names still resolve to the right servers")
+        }
+        ("Service", _) if change.field == "spec.externalName" && change.action == Action::Changed => {
+            Some("it is safe only if the new host can replace the old one")
         }
         ("Ingress", "spec") if change.field.ends_with("].backend") && is_removed => {
             Some("Kubernetes rejects a path without a backend")
@@ -76,6 +84,14 @@ fn of_imported(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option
         }
         _ => None,
     }
+}
+
+/// Whether a host name may resolve differently after `change`.
+fn changes_resolution(change: &Change) -> bool {
+    // The name of a Compose service comes before its fields.
+    let mut keys = change.field.split(['.', '[']).skip(if change.object.is_empty() { 2 } else { 1 });
+    let keeps_cluster_dns = change.after.as_deref() == Some("ClusterFirstWithHostNet");
+    keys.any(|key| RESOLUTION.contains(&key)) && !keeps_cluster_dns
 }
 
 /// Whether clients outside the cluster may lose their way to a Service after `change`.

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use import::changes::{Action, Change};
+use import::changes::Action;
 use import::layout::{IS_TEMPLATE, Snapshot};
 use language::text::Diagnostics;
 
 use super::independent_groups::LeftOut;
-use super::lost_calls::LostAddresses;
 use super::regression_attribution::IntermediateVersions;
 use super::renames::Rename;
 use super::results::{Mistake, Review, ReviewedChange};
@@ -15,7 +14,7 @@ use super::scenario_versions::{Flaw, LazyVersion, Side, UNREADABLE, Version, Ver
 use super::shared_conditions::{Candidate, Conditions};
 use super::stages::ReviewStages;
 use super::traffic_split::Split;
-use super::{blind_spots, smaller_margins, untested_limits};
+use super::{blind_spots, lost_calls, smaller_margins, untested_limits};
 use crate::assumptions::Assumptions;
 use crate::variant_runner::{Assumed, Error, Halt, TrialRunner};
 
@@ -106,8 +105,12 @@ impl Case<'_> {
         review.doubts.extend(intermediates.conditions.splits.iter().map(Split::condition));
         let missing = self.head.snapshot().map(Snapshot::missing_settings).unwrap_or_default();
         review.notes.extend((!missing.is_empty()).then(|| format!("Rendered without {}.", missing.join("; "))));
-        review.conditions =
-            conditions(base, intermediates, &review.changes, self.lost_addresses(&versions.changes).as_ref());
+        review.conditions = conditions(
+            base,
+            intermediates,
+            &review.changes,
+            self.base.snapshot().filter(|_| self.head.snapshot().is_some()),
+        );
         let versions_scored = [base, &intermediates.head]
             .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
@@ -140,22 +143,16 @@ impl Case<'_> {
             IntermediateVersions::new(versions, plain, self.head.folder(), head).modelled(trial_runner, &others)
         });
         let hidden = hidden.transpose()?.unwrap_or_default();
-        let lost = self.lost_addresses(&versions.changes);
         for (index, change) in versions.changes.iter().enumerate() {
             let is_modelled = modelled.contains(&index);
             let reason = match hidden.contains(&index) {
                 true => Some("the assumptions replace what it sets".to_owned()),
                 false => blind_spots::reason(change, is_modelled, &versions.renames),
             };
-            let reason = reason.or_else(|| lost.as_ref()?.reason(change, is_modelled, &versions.renames));
+            let reason = versions.address_conditions.get(&index).cloned().or(reason);
             review.changes.push(ReviewedChange::new(change.clone(), is_modelled, reason));
         }
         Ok(modelled)
-    }
-
-    /// `None` unless both versions are imported.
-    fn lost_addresses(&self, changes: &[Change]) -> Option<LostAddresses<'_>> {
-        Some(LostAddresses::between(self.base.snapshot()?, self.head.snapshot()?, changes))
     }
 
     fn add_mistakes(
@@ -239,10 +236,10 @@ fn conditions(
     base: &Candidate,
     intermediates: &IntermediateVersions<'_>,
     changes: &[ReviewedChange],
-    lost: Option<&LostAddresses<'_>>,
+    old_files: Option<&Snapshot>,
 ) -> Vec<(String, Vec<usize>)> {
     let between = |new: &Candidate| {
-        let lost_calls = lost.map(|lost| lost.conditions(base, new)).unwrap_or_default();
+        let lost_calls = old_files.map(|files| lost_calls::conditions(files, base, new)).unwrap_or_default();
         [untested_limits::doubts(base, new), smaller_margins::conditions(base, new), lost_calls].concat()
     };
     let mut all = Vec::from_iter(between(&intermediates.head).into_iter().map(|text| (text, Vec::new())));

@@ -1,6 +1,6 @@
 //! The two versions of a system as scenarios, and the versions in between that have only some of the changes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -178,6 +178,8 @@ pub(super) struct Versions<'a> {
     pub(super) head: Version,
     pub(super) changes: Vec<Change>,
     pub(super) renames: Vec<Rename>,
+    /// The condition under which each change to an address is safe, by its index.
+    pub(super) address_conditions: BTreeMap<usize, String>,
     undo: Undo<'a>,
 }
 
@@ -212,7 +214,16 @@ impl<'a> Versions<'a> {
         if let Some((old, new)) = old.snapshot().zip(new.snapshot()) {
             let comparison = Box::new(Comparison::new(old, new));
             let changes = comparison.changes().to_vec();
-            return Ok(Versions { base, head, changes, renames, undo: Undo::Configuration(comparison) });
+            let new_names = renames.iter().map(|rename| (rename.old.as_str(), rename.new.as_str())).collect();
+            let address_conditions = comparison.address_conditions(&new_names);
+            return Ok(Versions {
+                base,
+                head,
+                changes,
+                renames,
+                address_conditions,
+                undo: Undo::Configuration(comparison),
+            });
         }
         let files = data_changes::find(case);
         let untested: Vec<_> = files.iter().filter(|file| !file.name_old_file(&mut base.scenario)).collect();
@@ -230,7 +241,7 @@ impl<'a> Versions<'a> {
         changes.extend(untested.iter().map(|file| file.untested()));
         // An untested change has nothing to revert.
         edits.resize(changes.len(), (Vec::new(), None));
-        Ok(Versions { base, head, changes, renames, undo: Undo::Scenario(edits) })
+        Ok(Versions { base, head, changes, renames, address_conditions: BTreeMap::new(), undo: Undo::Scenario(edits) })
     }
 
     /// The index of each change that does harm when it is applied to the old version, and that harm.
