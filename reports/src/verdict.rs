@@ -30,7 +30,10 @@ pub(crate) fn counted_conditions(results: &Results) -> Vec<Condition> {
 pub(crate) fn label(condition: &Condition) -> &'static str {
     match condition.kind {
         ConditionKind::Unrecovered if condition.harm.is_some_and(|harm| harm.is_permanent()) => "permanent harm",
-        ConditionKind::Unrecovered if condition.harm.is_none() => "pods keep restarting",
+        ConditionKind::Unrecovered if condition.harm.is_none() => match condition.verdict {
+            Verdict::Inconclusive => "pods may keep restarting",
+            _ => "pods keep restarting",
+        },
         ConditionKind::Unrecovered if condition.verdict == Verdict::Fail => "unrecovered incident",
         ConditionKind::Unrecovered => "possibly lasting harm",
         ConditionKind::Overload if condition.subject.is_empty() => "requests pile up",

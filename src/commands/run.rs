@@ -84,6 +84,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     printed?;
     if assessment.needs_replications() && args.reps != Some(Repetitions::Auto) && !run.interrupted {
         console.note("more replications may decide the verdict: add --reps auto");
+    } else if assessment.needs_confirmation() {
+        console.note("a check passed on a single value, which may be luck: confirm it with --reps auto");
     }
     if Path::new(&args.file).is_file() {
         note_experiments(args, console);
@@ -240,11 +242,12 @@ fn simulate_until_decided(
     loop {
         let report = simulate(loaded, args.threads, args.progress, console, stop)?;
         let replications = &mut loaded.scenario.replications;
-        if report.run.interrupted || *replications >= cap || !report.assessment.needs_replications() {
+        let is_open = report.assessment.needs_replications() || report.assessment.needs_confirmation();
+        if report.run.interrupted || *replications >= cap || !is_open {
             return Ok(report);
         }
         *replications = cap.min(REPLICATION_GROWTH * *replications);
-        console.note(&format!("a check is undecided; running {replications} replications"));
+        console.note(&format!("a check needs more evidence; running {replications} replications"));
     }
 }
 

@@ -81,7 +81,8 @@ pub(super) fn judge(
         let advanced: BTreeSet<usize> = jobs.iter().map(|(index, _)| *index).collect();
         for index in advanced {
             let own = &mut all[index];
-            if own.wanted < cap && own.assess().needs_replications() {
+            let assessment = own.assess();
+            if own.wanted < cap && (assessment.needs_replications() || assessment.needs_confirmation()) {
                 own.wanted = cap.min(REPLICATION_GROWTH * own.wanted);
             }
         }

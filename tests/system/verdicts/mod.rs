@@ -5,6 +5,7 @@ mod gates;
 mod generated;
 mod hidden_outages;
 mod recommendations;
+mod releases;
 mod unknowns;
 
 use serde_json::Value;

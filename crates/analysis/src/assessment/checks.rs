@@ -71,6 +71,7 @@ fn violated_guarantees(replications: &[&Evidence]) -> Vec<AssessedCheck> {
         margin: None,
         is_certain: true,
         expects_harm: false,
+        is_single_value: false,
     };
     by_store.into_iter().map(check).collect()
 }
@@ -124,6 +125,7 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
         margin: survivor_margin.or(margin),
         is_certain,
         expects_harm: rule.expects_harm,
+        is_single_value: samples.len() == 1 && estimate.is_some_and(|estimate| estimate.support == Support::Value),
     }
 }
 
@@ -215,13 +217,14 @@ fn may_be_lucky(samples: &[&CheckSample]) -> bool {
     pooled_latency(samples).is_some_and(|tail| tail.support == Support::FewBusyPeriods && tail.range.1 > limit_ms)
 }
 
-/// Whether the percentage `value` comes from too few requests to rule out a miss of the limit. A run without errors has
-/// no variance, so its confidence interval cannot show that.
+/// Whether the percentage or count `value` comes from too few requests to rule out a miss of the limit. A run without
+/// errors has no variance, so its confidence interval cannot show that.
 fn has_few_trials(samples: &[&CheckSample], value: f64) -> bool {
     let trials: u64 = samples.iter().filter_map(|sample| sample.trials).sum();
-    let hits = (value / 100.0 * trials as f64).round() as u64;
+    let whole = if samples[0].rule.unit == "%" { 100.0 } else { trials as f64 / samples.len() as f64 };
+    let hits = (value / whole * trials as f64).round() as u64;
     let range = Interval::share(hits.min(trials), trials, LEVEL);
-    range.is_some_and(|range| samples[0].rule.verdict(100.0 * range.low, 100.0 * range.high) != Verdict::Pass)
+    range.is_some_and(|range| samples[0].rule.verdict(whole * range.low, whole * range.high) != Verdict::Pass)
 }
 
 /// Whether a single yes-or-no outcome is too little evidence for the limit on its probability. One rollback shows that

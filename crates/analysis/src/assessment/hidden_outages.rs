@@ -8,9 +8,7 @@ use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::slow::Outcomes;
 use language::layout::{Layout, each_call};
 use language::schema::{Step, walk};
-use models::cluster::ReleaseId;
 use models::outcome::Outcome;
-use models::rollout::Phase;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::harm::Harm;
@@ -21,7 +19,7 @@ use sim_core::results::{DegradedPeriod, Verdict};
 use super::evidence::whole_seconds;
 use super::incident_endings::{Ending, Endings, grace_s};
 use super::pile_up::saturated;
-use super::restart_loops;
+use super::{restart_loops, unfinished_releases};
 use crate::metrics::check_samples::CheckSample;
 use crate::metrics::incidents::requests::small_parts::{entry_incidents, lasting_rise, lasting_slowdown};
 use crate::metrics::{Replication, detect_incidents};
@@ -88,7 +86,7 @@ pub(super) fn detect(
     found.extend(recurring_outages(layout, replication));
     found.extend(rejections(layout, replication));
     found.extend(restart_loops::detect(layout, replication));
-    found.extend(releases_without_pods(layout, replication));
+    found.extend(unfinished_releases::detect(layout, replication));
     // An incident with at least the same verdict already reports the symptoms, and `allow` accepts them with it.
     let incidents = detect_incidents(layout, replication);
     let endings = Endings::new(layout, replication, incidents);
@@ -294,20 +292,4 @@ fn long_queue(values: &[MetricValue], total_ms: f64) -> Option<String> {
     let longest = waits.clone().max_by(|a, b| a.value.total_cmp(&b.value))?;
     (waits.map(|own| own.value).sum::<f64>() >= total_ms)
         .then(|| format!("they wait {:.0} ms for {}", longest.value, longest.metric.subject))
-}
-
-/// The releases that are still in progress, and whose new version has never had a ready pod.
-fn releases_without_pods(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
-    let measure = &replication.measure.releases;
-    let releases = (0..).map(ReleaseId).zip(&layout.scenario.releases).zip(&layout.releases);
-    let waiting = releases.filter_map(|((id, release), name)| {
-        let (.., last) = measure.log.iter().rfind(|(_, own, _)| *own == id)?;
-        let sets = layout.pods_of(layout.service(&release.service));
-        let new = sets.filter(|set| layout.pods[usize::from(set.0)].version == release.version.name);
-        let was_ready = new.filter_map(|set| measure.versions.get(&set.0)).flatten().any(|count| count.ready > 0);
-        let message = format!("the run ends before any pod of the release {name} is ready");
-        (last.phase == Phase::Progressing && !was_ready)
-            .then(|| HiddenOutage::new(Some(Harm::BlockedRollout), name, message, Some(LONGER_RUN)))
-    });
-    waiting.collect()
 }

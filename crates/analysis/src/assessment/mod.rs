@@ -19,6 +19,7 @@ mod idealised_recoveries;
 mod incident_endings;
 mod pile_up;
 mod restart_loops;
+mod unfinished_releases;
 mod unknown_ranges;
 
 use std::sync::Arc;
@@ -83,6 +84,9 @@ pub struct AssessedCheck {
     /// Whether the check verifies that a failure is reproduced, so that a better system fails it.
     #[serde(skip)]
     pub expects_harm: bool,
+    /// Whether the value is a single observation without a margin of error, such as a count in one replication.
+    #[serde(skip)]
+    is_single_value: bool,
 }
 
 impl AssessedCheck {
@@ -224,6 +228,11 @@ impl Assessment {
         self.verdict == Verdict::Inconclusive
             && !self.checks.is_empty()
             && (self.checks.iter().any(is_open) || self.objections().any(may_be_chance))
+    }
+
+    /// Whether the verdict is a pass that may be luck, because a check has one value and no margin of error.
+    pub fn needs_confirmation(&self) -> bool {
+        self.verdict == Verdict::Pass && self.checks.iter().any(|check| check.is_single_value)
     }
 
     /// The smallest relative headroom of any check or condition, up to 1. It is negative unless the system is

@@ -68,7 +68,7 @@ pub(crate) struct CheckSample {
     /// For a latency of successful requests: the fraction of the demand that it leaves out and that no other check
     /// covers, and the largest acceptable fraction.
     pub(crate) left_out: Option<(f64, f64)>,
-    /// For a percentage of requests in a scenario with random errors: the number of those requests.
+    /// For a percentage of requests or a count of failed ones, in a scenario with random errors: the number of requests.
     pub(crate) trials: Option<u64>,
     /// Whether a fault or an incident may have affected the check's window.
     pub(crate) is_disrupted: bool,
@@ -224,9 +224,11 @@ impl Sampler<'_> {
         let rule = metric_rule(expect, Some(&found.metric));
         let batches = latency::batches(self.layout, self.replication, expect.during, &found.metric);
         let shares = [metric::OK_SHARE, metric::GOOD_SHARE, metric::ERROR_RATE, metric::AVAILABILITY];
-        let of_share = subject(self.layout, &found.metric).filter(|_| shares.contains(&&*found.metric.name));
+        let limits_count = found.metric.name == metric::FAILED && rule.above.is_none() && rule.during == During::Whole;
+        let has_trials = limits_count || shares.contains(&&*found.metric.name);
+        let of_trials = subject(self.layout, &found.metric).filter(|_| has_trials);
         CheckSample {
-            trials: of_share.and_then(|subject| self.trials(subject, expect.during)),
+            trials: of_trials.and_then(|subject| self.trials(subject, expect.during)),
             observation: observe(found, values),
             batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
             latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
