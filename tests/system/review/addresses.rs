@@ -233,6 +233,10 @@ fn an_address_is_compared_in_each_of_its_forms() {
     let sections = |[a, b]: [&str; 2]| file(&format!("a:\n  url: http://{a}:8080\nb:\n  url: http://{b}:8080\n"));
     let argument = |text: &str| format!("          args: ['{text}']\n");
     let proxy = |args: &str| format!("        - {{name: sql, image: cloud-sql-proxy, args: [{args}]}}\n");
+    let sidecar = |[called, open]: [u16; 2]| {
+        variable(&format!("localhost:{called}"))
+            + &format!("        - {{name: relay, image: socat, args: ['TCP-LISTEN:{open}']}}\n")
+    };
     let cart = variable("http://cart:8080");
     let others = ["cart", "stock"].map(|name| workload(name, "")).join("---\n");
     for ([old, new], reason) in [
@@ -240,6 +244,13 @@ fn an_address_is_compared_in_each_of_its_forms() {
         (["'acme:eu:shop'", "'acme:eu:shp'"].map(proxy), Some("can replace the old one")),
         (["'acme:eu:shop'", "--port=5433, 'acme:eu:shop'"].map(proxy), Some("scheme and port")),
         (["'acme:eu:shop'", "--quiet, 'acme:eu:shop'"].map(proxy), None),
+        ([[9000, 9000], [9000, 9001]].map(sidecar), Some("scheme and port")),
+        ([[9000, 9000], [9001, 9001]].map(sidecar), None),
+        (["'acme:eu:a', 'acme:eu:b'", "'acme:eu:b', 'acme:eu:a'"].map(proxy), Some("scheme and port")),
+        (["--port=8080 --host=cart:8080", "--port=8080 --host=cart"].map(argument), Some("scheme and port")),
+        (["db:\n  host: db.example.com", "db:\n  host: bd.example.com"].map(file), Some("can replace the old one")),
+        (["a:\n  host: cart\nb:\n  port: 90", "a: # cart\n  host: cart\nb:\n  port: 91"].map(file), None),
+        (["amqps://mq.example.com", "amqps://mq.example.com:5671"].map(variable), None),
         (["5432", "5433"].map(flags), Some("scheme and port")),
         (["host=db.example.com port=5432", "host=db.example.com port=5433"].map(variable), Some("scheme and port")),
         (["mongodb+srv://db.example.com", "mongodb://db.example.com"].map(variable), Some("scheme and port")),

@@ -157,14 +157,8 @@ fn path(after: &str) -> &str {
 pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
     let mut found = Vec::new();
     let mut parent = "";
-    let mut sections = Sections::default();
-    for indented in text.lines() {
-        let line = indented.trim();
-        if line.is_empty() || line.starts_with(['#', ';']) || line.starts_with("//") {
-            continue;
-        }
+    for (section, line) in lines_by_section(text) {
         let is_item = line.starts_with("- ") || line.starts_with('"');
-        let section = sections.enter(indented);
         let addresses = find(if is_item { parent } else { "" }, line);
         found.extend(addresses.into_iter().map(|address| Address { section, ..address }));
         if line.ends_with([':', '[']) {
@@ -174,6 +168,20 @@ pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
     found
 }
 
+/// The trimmed lines of a configuration file that are not comments, each after the line that opens its section.
+pub(crate) fn lines_by_section(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let is_setting = |line: &str| !(line.is_empty() || line.starts_with(['#', ';']) || line.starts_with("//"));
+    let mut sections = Sections::default();
+    text.lines().filter(move |line| is_setting(line.trim())).map(move |line| (sections.enter(line), line.trim()))
+}
+
+/// The port of the loopback address in the `value` of the variable `name`, if requests are likely to need it.
+pub(crate) fn called_local_port(name: &str, value: &str) -> Option<u16> {
+    let local = find(name, value).into_iter().find(|address| matches!(address.host, "localhost" | "127.0.0.1"))?;
+    let name = Name::new(name);
+    local.port.filter(|_| !name.is_not_called() && !name.is_telemetry())
+}
+
 /// The open sections of a YAML, JSON or INI file, each with the least indentation of the lines in it.
 #[derive(Default)]
 struct Sections<'a>(Vec<(usize, &'a str)>);
@@ -181,7 +189,7 @@ struct Sections<'a>(Vec<(usize, &'a str)>);
 impl<'a> Sections<'a> {
     /// Reads the next line, and returns the line that opened its innermost section.
     fn enter(&mut self, indented: &'a str) -> &'a str {
-        let line = indented.trim();
+        let line = indented.split_once(" #").map_or(indented, |(code, _)| code).trim();
         // The items of a YAML list need no indentation.
         let depth = indented.len() - indented.trim_start_matches([' ', '\t', '-']).len();
         self.0.retain(|(least, _)| depth >= *least);

@@ -273,7 +273,15 @@ impl Resolver<'_> {
         if NOT_CONFIGURATION.iter().any(|extension| file.path.ends_with(extension)) {
             return Vec::new();
         }
-        let mention = |address: Address<'_>| self.mention(&address, &Name::default(), &file.path, &file.origin);
+        let mention = |address: Address<'_>| {
+            // The section says what a key such as `host` refers to, which decides whether an outside host counts.
+            let outside = || {
+                let name = Name::new(&format!("{} {}", address.section, address.key));
+                let mention = self.mention(&address, &name, &file.path, &file.origin)?;
+                (mention.service().is_none() && !name.is_not_called()).then_some(mention)
+            };
+            self.mention(&address, &Name::default(), &file.path, &file.origin).or_else(outside)
+        };
         let found = addresses::in_file(text).into_iter().filter_map(mention);
         found.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
     }
@@ -332,7 +340,8 @@ impl Resolver<'_> {
                 let is_store = !matches!(address.scheme, "" | "http" | "https" | "ws" | "wss");
                 let is_dependency =
                     if variable.words.is_empty() { key.is_dependency() } else { variable.is_dependency() };
-                let is_connection_string = address.scheme.is_empty() && !variable.engines().is_empty();
+                let is_connection_string =
+                    address.scheme.is_empty() && variable.has("CONN CONNECTION DSN") && !variable.engines().is_empty();
                 // Ignore a public URL in a variable such as `HOME_INSTANCE`: it is usually a hyperlink, not an API.
                 let is_link = host == Host::External
                     && !is_connection_string

@@ -27,6 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use self::address_resolution::{Callee, Link, Node};
+pub(crate) use self::addresses::{called_local_port, lines_by_section};
 use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
 use self::workload_index::{Exposure, Survey};

@@ -78,13 +78,18 @@ impl<'a> Version<'a> {
             Some(Mismatch::Server)
         } else if changes_host && new.host.contains('.') {
             Some(Mismatch::Domain)
-        } else if new.scheme != old.scheme || new.port != old.port && !self.confirms_port(old, new) {
+        } else if new.scheme != old.scheme || self.may_miss_port(old, new) {
             Some(Mismatch::Protocol)
         } else if new.path != old.path {
             Some(Mismatch::Path)
         } else {
             (new.is_padded && !old.is_padded).then_some(Mismatch::Whitespace)
         }
+    }
+
+    fn may_miss_port(&self, old: &Address<'a>, new: &Address<'a>) -> bool {
+        let drops_port = new.is_bare_host && !old.is_bare_host;
+        drops_port || new.lacks_listener || new.port != old.port && !self.confirms_port(old, new)
     }
 
     /// Whether the new port replaces the old one, or leads to the same listener. A second listener, such as the

@@ -6,6 +6,7 @@
 
 mod matching;
 mod settings;
+mod sidecars;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +27,7 @@ impl Comparison<'_> {
         let head = Version::of(&self.head.imported.system, new_names);
         let mut doubts = Vec::new();
         for (setting, mut addresses) in settings::of(&self.base.imported.system) {
+            addresses.retain(|old| !old.lacks_listener);
             // The removal of a workload is a doubt already.
             addresses.retain(|old| old.callees.is_empty() || old.callees.iter().any(|name| head.has(name)));
             let conditions = head.conditions(&setting, &addresses);

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::sidecars;
+use crate::calls::lines_by_section;
 use crate::system::{Program, Role, Secret, Service, System, Workload, WrittenAddress, default_port};
+
+const AMQPS_PORT: u16 = 5671;
 
 /// A place that holds addresses, such as the variable `PRICING_URL` of one workload.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,6 +24,10 @@ pub(super) struct Address<'a> {
     /// The host name, without the standard cluster domain and without a namespace that the files confirm.
     pub(super) host: &'a str,
     pub(super) port: Option<u16>,
+    /// Whether the address itself has neither a scheme nor a port, so that `port` comes from elsewhere.
+    pub(super) is_bare_host: bool,
+    /// Whether the address is local, and no other container of the pod mentions its port.
+    pub(super) lacks_listener: bool,
     pub(super) path: &'a str,
     /// Whether the setting has stray whitespace, such as a final line break.
     pub(super) is_padded: bool,
@@ -33,7 +41,10 @@ pub(super) struct Address<'a> {
 pub(super) fn of(system: &System) -> BTreeMap<Setting<'_>, Vec<Address<'_>>> {
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for caller in &system.workloads {
-        found.insert(Setting { caller: &caller.name, path: [""; 3], is_init: false }, proxied_instances(caller));
+        for (name, address) in sidecars::addresses(caller) {
+            let setting = Setting { caller: &caller.name, path: [name, "", name], is_init: false };
+            found.entry(setting).or_default().push(address);
+        }
         for (written, is_init) in system.written_addresses.get(&caller.name).into_iter().flatten() {
             let address = resolve(system, caller, written, *is_init);
             if !address.callees.contains(&caller.name) {
@@ -59,7 +70,9 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     Address {
         scheme,
         host: shortened(&written.host, namespace),
-        port: stated_port.or_else(|| default_port(if is_redis { "redis" } else { scheme })),
+        port: stated_port.or_else(|| usual_port(scheme, &written.key)),
+        is_bare_host: scheme.is_empty() && written.port.is_none(),
+        lacks_listener: false,
         path: if is_redis && path == "/0" { "" } else { path },
         is_padded: written.is_padded,
         is_route,
@@ -68,47 +81,50 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     }
 }
 
-/// The instances that the database proxies in a pod connect to, as in `cloud-sql-proxy --port=5432 acme:eu:shop`. Each
-/// has the local port on which the application reaches it.
-fn proxied_instances(caller: &Workload) -> Vec<Address<'_>> {
-    let mut found = Vec::new();
-    for proxy in caller.members.iter().filter(|member| member.is_egress_proxy()) {
-        let programs = caller.process.containers.iter().filter(|program| program.name == proxy.container.name);
-        let words = Vec::from_iter(programs.flat_map(Program::arguments).flat_map(|own| own.value.split_whitespace()));
-        let port = number_after("--port", &words.join(" "));
-        let is_instance = |word: &&str| word.matches(':').count() >= 2 || word.contains("/instances/");
-        found.extend(words.into_iter().filter(is_instance).map(|host| Address { host, port, ..Address::default() }));
-    }
-    found
-}
-
-fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
+pub(super) fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {
     let variable = program.variable(name)?;
     Some(variable.secret.as_ref().and_then(Secret::expose).unwrap_or(&variable.value.value))
 }
 
-fn file<'a>(program: &'a Program, path: &str) -> Option<&'a str> {
+pub(super) fn file<'a>(program: &'a Program, path: &str) -> Option<&'a str> {
     let file = program.files.iter().find(|file| file.path == path)?;
     Some(file.secret.as_ref().and_then(Secret::expose).unwrap_or(&file.text))
 }
 
 /// The port that another key gives a host, as `DB_PORT` does for `DB_HOST`, and `--db-port` for `--db-host`.
 fn separate_port(program: &Program, written: &WrittenAddress) -> Option<u16> {
-    let key = written.key.to_ascii_lowercase();
+    let key = written.scheme.is_empty().then(|| written.key.to_ascii_lowercase())?;
     let prefix = ["host", "hostname", "server", "addr", "address"].iter().find_map(|word| key.strip_suffix(word))?;
+    // Beside `--server`, `--port` is usually the port on which the program itself listens.
+    if prefix.ends_with("--") && !key.contains("host") {
+        return None;
+    }
     let port_key = format!("{prefix}port");
     if written.key == written.setting {
         let port = program.all_variables().find(|variable| variable.name.eq_ignore_ascii_case(&port_key))?;
         return variable(program, &port.name)?.trim().parse().ok();
     }
     let arguments = || Vec::from_iter(program.arguments().map(|argument| argument.value.as_str())).join(" ");
+    let section = |text| {
+        let lines = lines_by_section(text).filter(|(section, _)| *section == written.section);
+        Vec::from_iter(lines.map(|(_, line)| line)).join(" ")
+    };
     let text = variable(program, &written.setting).or_else(|| file(program, &written.setting));
-    let text = text.map_or_else(arguments, str::to_owned);
-    number_after(&port_key, &text[text.find(&written.section)?..])
+    number_after(&port_key, &text.map_or_else(arguments, section))
+}
+
+/// The default port of the protocol that the `scheme` names, or else a word of a `key` such as `POSTGRES_HOST`.
+fn usual_port(scheme: &str, key: &str) -> Option<u16> {
+    match scheme {
+        "" => key.to_ascii_lowercase().split('_').find_map(default_port),
+        "rediss" => default_port("redis"),
+        "amqps" => Some(AMQPS_PORT),
+        _ => default_port(scheme),
+    }
 }
 
 /// The number that follows the first `key` in `text`, whatever separates them.
-fn number_after(key: &str, text: &str) -> Option<u16> {
+pub(super) fn number_after(key: &str, text: &str) -> Option<u16> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"-._".contains(letter));
     let mut from_key = words.filter(|word| !word.is_empty()).skip_while(|word| !word.eq_ignore_ascii_case(key));
     from_key.nth(1)?.parse().ok()
