@@ -57,9 +57,12 @@ fn a_late_promotion_or_a_rollback_to_a_crashing_version_is_inconclusive() {
 #[test]
 fn a_release_that_can_do_no_more_harm_passes() {
     let replaced = r#"crash_after: "6min")), (service: "api", when: At("3min"), version: (name: "v3""#;
-    for (rollout, defect) in
-        [(CANARY, "latency: 0.8"), (ANALYSED, r#"crash_after: "6min", error_rate: "20%""#), ("Rolling()", replaced)]
-    {
+    for (rollout, defect) in [
+        (CANARY, "latency: 0.8"),
+        ("Rolling()", r#"leak: (per_hour: "1KiB")"#),
+        (ANALYSED, r#"crash_after: "6min", error_rate: "20%""#),
+        ("Rolling()", replaced),
+    ] {
         let scratch = Scratch::new("no-late-harm", "s.ron", &scenario(rollout, defect));
         let (_, summary) = json(&scratch, "run s.ron --no-report");
         assert_eq!(summary["verdict"], "pass", "{summary:#}");

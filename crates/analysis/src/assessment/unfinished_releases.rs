@@ -13,6 +13,9 @@ use super::hidden_outages::{HiddenOutage, LONGER_RUN};
 use super::incident_endings::grace_s;
 use crate::metrics::Replication;
 
+/// A leak does not count if a pod lasts this many hours, because a release or node upgrade is likely to replace it first.
+const POD_LIFETIME_HOURS: u64 = 30 * 24;
+
 pub(super) fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
     let measure = &replication.measure.releases;
     let all = &layout.scenario.releases;
@@ -24,10 +27,12 @@ pub(super) fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<Hidd
         // A release that only names a version returns to the definition in an earlier one.
         let definition = all.iter().find(|other| other.is_of(release)).unwrap_or(release);
         let latest = measure.log.iter().rfind(|(_, other, _)| all[usize::from(other.0)].service == release.service);
+        let memory = layout.scenario.services[&release.service].memory;
         let state = FinalState {
             name,
             service: &release.service,
             version: &definition.version,
+            free_bytes: memory.map_or(0, |memory| memory.limit.count().saturating_sub(memory.base.count())),
             phase: last.phase,
             is_recent: replication.end.since(*since).as_secs_f64() < grace_s(replication),
             samples: sets.filter_map(|set| measure.versions.get(&set.0)).collect(),
@@ -47,6 +52,8 @@ struct FinalState<'a> {
     name: &'a str,
     service: &'a str,
     version: &'a Version,
+    /// The memory that an idle pod can leak before it reaches its limit.
+    free_bytes: u64,
     phase: Phase,
     /// Whether `phase` began too late for the run to show its effect.
     is_recent: bool,
@@ -81,7 +88,10 @@ impl FinalState<'_> {
 
     /// Reports a version that stays deployed, although its pods are bound to crash.
     fn pending_crash(&self) -> Option<HiddenOutage> {
-        let leak = self.version.leak.filter(|leak| *leak != Leak::default()).map(|_| "run out of memory");
+        let is_fatal = |leak: &Leak| {
+            leak.per_request.count() > 0 || leak.per_hour.count().saturating_mul(POD_LIFETIME_HOURS) > self.free_bytes
+        };
+        let leak = self.version.leak.filter(is_fatal).map(|_| "run out of memory");
         let fate = self.version.crash_after.as_ref().map(|_| "crash").or(leak)?;
         let message = format!(
             "the release {} is still deployed, and its pods would {fate} repeatedly in a longer run",
