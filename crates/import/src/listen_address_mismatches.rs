@@ -132,9 +132,8 @@ pub(crate) fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     if let Some(port) = store_port(store) {
         return Some(vec![port.value]);
     }
-    let program = only_program(store).filter(|program| program.dockerfile.is_none())?;
-    let name = name_and_tag(&program.image).0.rsplit('-').next()?;
-    let (_, ports) = STOCK.iter().find(|(names, _)| names.contains(&name))?;
+    let program = only_program(store)?;
+    let ports = default_ports(store)?;
     let number = wanted.to_string();
     let variables =
         program.all_variables().map(|variable| variable.value.value.as_str()).filter(|text| !text.contains("://"));
@@ -144,6 +143,13 @@ pub(crate) fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     let is_suggested =
         texts.any(|text| text.contains(&number)) || program.ports.iter().any(|port| port.number == wanted);
     (!is_configured && !is_suggested).then(|| ports.to_vec())
+}
+
+/// The ports on which `store` listens by default, if it runs a well-known image.
+pub(crate) fn default_ports(store: &Workload) -> Option<&'static [u16]> {
+    let program = only_program(store).filter(|program| program.dockerfile.is_none())?;
+    let name = name_and_tag(&program.image).0.rsplit('-').next()?;
+    STOCK.iter().find(|(names, _)| names.contains(&name)).map(|(_, ports)| *ports)
 }
 
 /// Reports Compose store addresses that use the wrong port, such as the port published on the host.

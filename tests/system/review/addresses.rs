@@ -280,3 +280,29 @@ fn the_final_slash_of_a_proxied_address_counts() {
     scratch.replace("site.conf", "8080/", "8080");
     assert_inconclusive(&scratch, "tax has the path");
 }
+
+#[test]
+fn an_added_entry_or_port_needs_a_server_in_the_files() {
+    let compose = |variable: &str| {
+        format!(
+            "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    depends_on: [tax, tax2, broker]\n    \
+             environment: ['{variable}']\n  tax:\n    image: shop/tax\n    expose: [8080, 9090]\n  \
+             tax2:\n    image: shop/tax\n    expose: [8080]\n  broker:\n    image: rabbitmq:4-management\n"
+        )
+    };
+    for (old, suffix, reason) in [
+        ("TAX_HOSTS=tax:8080", ",tax3:8080", Some("each added address")),
+        ("TAX_HOSTS=tax:8080", ",tax:9090", Some("each added address")),
+        ("DB_HOSTS=a.example.com:5432", ",b.example.com:5432", Some("each added address")),
+        ("TAX_HOST=tax", ":9090", Some("scheme and port")),
+        ("BROKER_HOST=broker", ":15672", Some("scheme and port")),
+        ("TAX_HOST=tax2", ":8080", None),
+        ("CORS_ORIGINS=https://a.example.com", ",https://b.example.com", None),
+        ("TAX_HOSTS=tax:8080", ",tax2:8080", None),
+    ] {
+        let scratch = Scratch::repository(&[("compose.yaml", &compose(old))]);
+        scratch.write("compose.yaml", &compose(&format!("{old}{suffix}")));
+        let review = scratch.json(if reason.is_some() { 4 } else { 0 }, REVIEW);
+        assert!(reason.is_none_or(|reason| review["changes"].to_string().contains(reason)), "{suffix}\n{review:#}");
+    }
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::NewNames;
 use super::settings::{self, Address, Setting};
 use crate::System;
-use crate::listen_address_mismatches::known_ports;
+use crate::listen_address_mismatches::{default_ports, known_ports};
 
 /// How an address differs from its predecessor, from the smallest difference to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,7 @@ impl<'a> Version<'a> {
         self.new_names.get(old).copied().filter(|new| self.system.workload(new).is_some()).unwrap_or(old)
     }
 
-    /// What must be true for the caller to work, for each of the `old` addresses that `setting` has lost.
+    /// What must be true for the caller to work, if `setting` has lost some of its `old` addresses or gained others.
     pub(super) fn conditions(&self, setting: &Setting<'a>, old: &[Address<'a>]) -> Vec<String> {
         let setting = Setting { caller: self.name(setting.caller), ..*setting };
         let mut unmatched = Vec::from_iter(self.settings.get(&setting).into_iter().flatten());
@@ -52,9 +52,12 @@ impl<'a> Version<'a> {
                 None => lost.push(old),
             }
         }
+        let caller = setting.caller;
+        let is_longer = unmatched.len() > lost.len();
+        let addition = (is_longer && unmatched.iter().any(|new| !self.confirms_addition(old, new)))
+            .then(|| format!("{caller} can reach a server at each added address"));
         let condition = |old: &Address<'a>| {
             let closest = unmatched.iter().filter_map(|new| self.mismatch(old, new)).min();
-            let caller = setting.caller;
             let callee = old.callees.first().map_or("the server", String::as_str);
             match closest.unwrap_or(Mismatch::Server) {
                 Mismatch::Whitespace => format!("{caller} accepts the space or line break beside the address"),
@@ -65,7 +68,19 @@ impl<'a> Version<'a> {
                 Mismatch::Server => format!("{caller} does not use this setting to reach {callee}"),
             }
         };
-        lost.into_iter().map(condition).collect()
+        lost.into_iter().filter(|old| !old.is_dispensable).map(condition).chain(addition).collect()
+    }
+
+    /// Whether the files show a server at `new`, which has joined the `old` entries of a list.
+    fn confirms_addition(&self, old: &[Address<'a>], new: &Address<'a>) -> bool {
+        if old.iter().any(|old| self.mismatch(old, new).is_none()) {
+            return true;
+        }
+        let is_known_host = !new.callees.is_empty() && !new.host.contains('.');
+        let is_like_others = old.iter().any(|old| (old.scheme, old.port, old.path) == (new.scheme, new.port, new.path));
+        // The routes of a proxy lead to unrelated servers, so their ports and paths may differ.
+        let is_open_route = new.is_route && new.port.is_some_and(|port| self.listener(new, port).is_some());
+        is_known_host && (is_like_others || is_open_route)
     }
 
     /// The largest difference between two addresses that the files do not show to be harmless.
@@ -96,7 +111,20 @@ impl<'a> Version<'a> {
     /// management UI of a broker, may speak another protocol.
     fn confirms_port(&self, old: &Address<'a>, new: &Address<'a>) -> bool {
         let [before, after] = [old.port, new.port].map(|port| self.listener(new, port?));
-        after.is_some() && (before.is_none() || before == after)
+        let replaces_old = if old.port.is_some() { before.is_none() } else { !self.has_other_listener(new, after) };
+        after.is_some() && (replaces_old || before == after)
+    }
+
+    /// Whether the host of `address` has a listener besides `listener`. An address without a port may have used it.
+    fn has_other_listener(&self, address: &Address<'a>, listener: Option<u16>) -> bool {
+        let mappings = address.service.iter().flat_map(|service| &service.ports);
+        let mut ports: Vec<u16> = mappings.filter_map(|mapping| mapping.port.parse().ok()).collect();
+        for callee in address.callees.iter().filter_map(|name| self.system.workload(name)) {
+            let declared = callee.process.containers.iter().flat_map(|program| &program.ports);
+            ports.extend(declared.map(|port| port.number));
+            ports.extend(default_ports(callee).unwrap_or_default());
+        }
+        ports.into_iter().filter_map(|port| self.listener(address, port)).any(|other| Some(other) != listener)
     }
 
     /// The container port that a connection to `port` on the host of `address` reaches, if the files declare it.

@@ -27,9 +27,11 @@ impl Comparison<'_> {
         let head = Version::of(&self.head.imported.system, new_names);
         let mut doubts = Vec::new();
         for (setting, mut addresses) in settings::of(&self.base.imported.system) {
-            addresses.retain(|old| !old.lacks_listener);
-            // The removal of a workload is a doubt already.
-            addresses.retain(|old| old.callees.is_empty() || old.callees.iter().any(|name| head.has(name)));
+            for old in &mut addresses {
+                // The removal of a workload is a doubt already.
+                let is_removed = !old.callees.is_empty() && !old.callees.iter().any(|name| head.has(name));
+                old.is_dispensable = old.lacks_listener || is_removed;
+            }
             let conditions = head.conditions(&setting, &addresses);
             if head.has(setting.caller) && !conditions.is_empty() {
                 doubts.push(Doubt { setting, addresses, conditions });
@@ -49,7 +51,7 @@ fn sentence(conditions: &BTreeSet<&str>) -> String {
     }
 }
 
-/// A setting that has lost some of its old `addresses`, and the conditions under which that is safe.
+/// A setting that differs from its old `addresses`, and the conditions under which that is safe.
 struct Doubt<'a> {
     setting: Setting<'a>,
     addresses: Vec<Address<'a>>,

@@ -28,6 +28,8 @@ pub(super) struct Address<'a> {
     pub(super) is_bare_host: bool,
     /// Whether the address is local, and no other container of the pod mentions its port.
     pub(super) lacks_listener: bool,
+    /// Whether a later version may drop the address without a condition.
+    pub(super) is_dispensable: bool,
     pub(super) path: &'a str,
     /// Whether the setting has stray whitespace, such as a final line break.
     pub(super) is_padded: bool,
@@ -73,6 +75,7 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
         port: stated_port.or_else(|| usual_port(scheme, &written.key)),
         is_bare_host: scheme.is_empty() && written.port.is_none(),
         lacks_listener: false,
+        is_dispensable: false,
         path: if is_redis && path == "/0" { "" } else { path },
         is_padded: written.is_padded,
         is_route,
