@@ -4,7 +4,7 @@
 #   scripts/check-install.sh archive     the release archive and the wheel
 #   scripts/check-install.sh crates      the packaged crates, patched to each other
 #   scripts/check-install.sh git         cargo install --git of the current commit
-#   scripts/check-install.sh plugin      lints and tests tests/plugin on the packaged crates, in a debug build
+#   scripts/check-install.sh plugin      type-checks a copy of tests/plugin against the packaged crates
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -32,7 +32,8 @@ try() (
 
 # Leaves the shell in the unpacked gameday crate.
 unpack_crates() {
-    (cd "$root" && cargo package --locked --workspace --allow-dirty --no-verify --target-dir "$work")
+    (cd "$root" && cargo package --locked --workspace --exclude my-strategies --allow-dirty --no-verify \
+        --target-dir "$work")
     cd "$work"
     mkdir .cargo
     echo '[patch.crates-io]' > .cargo/config.toml
@@ -66,15 +67,15 @@ case ${1:-} in
         cp "$target/release/gameday" "$work/prefix/bin"
         ;;
     plugin)
-        cargo fetch --locked --manifest-path "$root/tests/plugin/Cargo.toml"
+        cargo fetch --locked --manifest-path "$root/Cargo.toml"
         unpack_crates
         mkdir "$work/plugin"
-        cp -R "$root"/tests/plugin/{Cargo.toml,Cargo.lock,shop.ron,src,tests} "$work/plugin"
+        cp -R "$root/Cargo.lock" "$root"/tests/plugin/{Cargo.toml,shop.ron,src,tests} "$work/plugin"
         sed -i "s|path = \"../..\"|path = '$PWD'|" "$work/plugin/Cargo.toml"
         printf '\n[lints.rust]\nwarnings = "deny"\n' >> "$work/plugin/Cargo.toml"
         cd "$work/plugin"
-        # Clippy compiles the plugin itself, which saves checking all dependencies in a pass of their own.
-        RUSTC_WORKSPACE_WRAPPER=$(command -v clippy-driver) cargo test --offline --target-dir "$target"
+        # This finds a file or a feature that the packages lack. The plugin's tests run with those of the workspace.
+        cargo check --all-targets --offline --target-dir "$target"
         exit
         ;;
     git)

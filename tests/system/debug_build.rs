@@ -7,8 +7,8 @@ use rayon::prelude::*;
 use crate::support::scratch::Scratch;
 use crate::support::{self, SHORT_SCENARIOS};
 
-/// Checks that no overflow check or debug assertion fails. `.ci/run` sets `GAMEDAY_DEBUG_BUILD` to the binary of
-/// `tests/plugin`, which is built with both kinds of check enabled.
+/// Checks that no overflow check or debug assertion fails. `.ci/run` sets `GAMEDAY_DEBUG_BUILD` to the binary that
+/// `.ci/checks` builds with both kinds of check enabled.
 #[test]
 #[ignore = "needs the path of a debug build in GAMEDAY_DEBUG_BUILD"]
 fn a_debug_build_gives_the_same_results() {
