@@ -260,3 +260,28 @@ fn a_pod_without_a_port_gets_no_finding_from_invented_requests() {
     let audit = Scratch::repository(&[("worker.yaml", &worker)]).json(0, "audit");
     assert!(audit["doubts"].to_string().contains("No request reaches web"), "{audit:#}");
 }
+
+/// One replica cannot serve the whole load, and no usual remedy adds capacity.
+const BUSY_PAIR: &str = r#"Scenario(name: "pair", duration: "1min",
+    services: { "web": (replicas: 2, workers: 1, endpoints: { "get": [Work("100ms")] }) },
+    workloads: { "users": (to: "web/get", rate: "14/s") },
+    nodes: { "all": (count: 3, cpu: "4", memory: "8Gi") },
+    expect: [(slo: "users", good: "95%", within: "1s")])"#;
+
+#[test]
+fn a_finding_without_a_remedy_leads_to_advise() {
+    let scratch = Scratch::repository(&[("pair.ron", BUSY_PAIR)]);
+    let audit = scratch.json(99, "audit pair.ron");
+    let found = findings(&audit).iter().find(|own| own["kind"] == "zone-loss-fails").unwrap();
+    assert!(found["no_remedy"].to_string().contains("`gameday advise`"), "{found:#}");
+    let file = found["command"].as_str().unwrap().trim_start_matches("gameday run ");
+    let (_, advice) = scratch.code_and_output(&["advise", file]);
+    assert!(advice.contains("scale web to 3 replicas"), "{advice}");
+}
+
+#[test]
+fn a_mistake_in_a_scenario_is_shown_at_its_own_line() {
+    let scratch = Scratch::repository(&[("pair.ron", &BUSY_PAIR.replace(r#"cpu: "4""#, "cpu: 4"))]);
+    let output = scratch.expect(3, "audit pair.ron");
+    assert!(output.contains("pair.ron:4:"), "{output}");
+}

@@ -44,9 +44,8 @@ impl Case<'_> {
         Ok([old?, new?])
     }
 
-    /// The review, still without a verdict.
-    pub(super) fn review(&self, trial_runner: &TrialRunner<'_>) -> Result<Review, Error> {
-        // Validate the original files first, because later errors would cite the lines of a rewritten text.
+    /// Validates the original files. Call it first, because later errors would cite the lines of a rewritten text.
+    pub(super) fn validate(&self) -> Result<(), Error> {
         for side in
             [self.base, self.head].into_iter().filter(|_| self.assumptions.is_none() && self.overrides.is_empty())
         {
@@ -54,6 +53,12 @@ impl Case<'_> {
                 gameday_analysis::parse(source, folder)?;
             }
         }
+        Ok(())
+    }
+
+    /// The review, still without a verdict.
+    pub(super) fn review(&self, trial_runner: &TrialRunner<'_>) -> Result<Review, Error> {
+        self.validate()?;
         let versions = Versions::new(self)?;
         let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;

@@ -60,7 +60,9 @@ pub fn audit(subject: &Subject, settings: &Settings, runner: &Runner<'_>) -> Res
     let runner = &TrialRunner::new(*runner);
     let (background, left_out, others, gaps, audit) = Default::default();
     let mut auditor = Auditor { subject, settings, runner, background, left_out, others, gaps, audit };
-    let bench = Bench::new(&auditor.case(subject, subject), runner)?;
+    let case = auditor.case(subject, subject);
+    case.validate()?;
+    let bench = Bench::new(&case, runner)?;
     match runner.assuming(Assumed::Guesses, || auditor.run(bench)) {
         Err(Halt::Store(error)) => return Err(Error::Store(error)),
         Err(Halt::Stopped) => auditor.audit.stopped_early = true,

@@ -6,7 +6,7 @@ use gameday_experiments::drills::Part;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 
 use super::bench::Bench;
-use super::results::Audit;
+use super::results::{Audit, WeakPoint};
 use super::versions::Subject;
 use super::{Auditor, live_cluster};
 use crate::review::drill::{Drill, Kind};
@@ -18,6 +18,9 @@ use crate::variant_runner::{Error, Halt};
 
 /// A rollout or a drain may cost a workload this fraction of its requests, if no remedy is known.
 const OPERATION_SHARE: f64 = 0.01;
+
+const NO_USUAL_REMEDY: &str = "None of the usual ones removes this harm. To search for another, give the scenario of \
+                               this finding to `gameday advise`.";
 
 impl Auditor<'_> {
     /// Audits the services `names` in parallel. `idle` is a run of the whole system on `bench`, without a fault.
@@ -85,7 +88,7 @@ impl Auditor<'_> {
             let fails = share >= share_max && !is_explained;
             if let Some(measure) = bench.blockage(&outcome).or(fails.then_some(Measure::Requests)) {
                 let point = self.unexplained(&bench, &outcome, &measure, (name, label));
-                self.audit.findings.push(point);
+                self.audit.findings.push(WeakPoint { no_remedy: Some(NO_USUAL_REMEDY.to_owned()), ..point });
             }
         }
         Ok(())
