@@ -293,6 +293,7 @@ fn an_added_entry_or_port_needs_a_server_in_the_files() {
     for (old, suffix, reason) in [
         ("TAX_HOSTS=tax:8080", ",tax3:8080", Some("each added address")),
         ("TAX_HOSTS=tax:8080", ",tax:9090", Some("each added address")),
+        ("TAX_HOSTS=tax:9090", ",tax2:9090", Some("each added address")),
         ("DB_HOSTS=a.example.com:5432", ",b.example.com:5432", Some("each added address")),
         ("TAX_HOST=tax", ":9090", Some("scheme and port")),
         ("BROKER_HOST=broker", ":15672", Some("scheme and port")),
@@ -305,4 +306,36 @@ fn an_added_entry_or_port_needs_a_server_in_the_files() {
         let review = scratch.json(if reason.is_some() { 4 } else { 0 }, REVIEW);
         assert!(reason.is_none_or(|reason| review["changes"].to_string().contains(reason)), "{suffix}\n{review:#}");
     }
+}
+
+#[test]
+fn accepting_a_hidden_value_does_not_accept_another() {
+    let url = "postgres://db.example.com:5432/shop";
+    let compose = "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    env_file: web.env\n";
+    let manifest = format!("{}          env: [{{name: DB_URL, value: '{url}'}}]\n", web(3));
+    let variables = format!("DB_URL={url}\n");
+    for files in [&[("web.yaml", &*manifest)][..], &[("web.env", &*variables), ("compose.yaml", compose)]] {
+        let scratch = Scratch::repository(files);
+        let edited = files[0].0;
+        scratch.replace(edited, "5432", "5433");
+        let id = &scratch.json(4, REVIEW)["changes"][0]["id"];
+        scratch.write("gameday.ron", &format!(r#"(accepted: {{{id}: "The database has moved."}})"#));
+        scratch.write(edited, &format!("# A comment does not change the id.\n{}", scratch.read(edited)));
+        scratch.expect(0, REVIEW);
+        scratch.replace(edited, "5433", "5434");
+        assert_inconclusive(&scratch, "scheme and port");
+    }
+}
+
+#[test]
+fn accepting_a_reference_to_a_file_does_not_accept_other_content() {
+    let compose = "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    env_file: old.env\n";
+    let variables = |port: u16| format!("DB_URL=postgres://db.example.com:{port}/shop\n");
+    let scratch = Scratch::repository(&[("compose.yaml", compose), ("old.env", &variables(5432))]);
+    scratch.replace("compose.yaml", "old.env", "new.env");
+    let [first, second] = [5433, 5434].map(|port| {
+        scratch.write("new.env", &variables(port));
+        scratch.json(4, REVIEW)["changes"][0]["id"].clone()
+    });
+    assert_ne!(first, second);
 }

@@ -45,6 +45,9 @@ pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit
                 && before[from.clone()].iter().chain(&after[to.clone()]).any(|own| names_setting(own)),
             ..Change::new(name, at as u64 + 1, Action::of(was.is_some(), is.is_some()))
         };
+        let lines = before[from.clone()].iter().chain(&after[to.clone()]).map(|line| line.trim());
+        let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
+        let change = change.with_content(lines.join("\n").as_bytes());
         let old = before[from].iter().map(|line| (*line).to_owned()).collect();
         found.push((change, Edit::Lines { file: new.0.to_owned(), range: to, old }));
     }

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::Serialize;
+use sim_core::rng::mix;
 
 use self::object_diff::Documents;
 use self::revert::Edit;
@@ -52,9 +53,21 @@ pub struct Change {
     /// False if the change looks like that of an application setting, such as a feature flag.
     #[serde(skip)]
     pub bears_on_resilience: bool,
+    /// A checksum that distinguishes changes whose values are hidden or shortened in `before` and `after`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub checksum: Option<u16>,
 }
 
 impl Change {
+    /// Adds `content` to the checksum. The checksum has only 16 bits, because the content can be secret.
+    #[doc(hidden)]
+    pub fn with_content(self, content: &[u8]) -> Change {
+        let bytes = content.iter().filter(|byte| **byte != b'\r');
+        let hash = bytes.fold(self.checksum.map_or(0, u64::from), |hash, byte| mix(hash ^ u64::from(*byte)));
+        Change { checksum: Some(hash as u16), ..self }
+    }
+
     /// Whether the change raises a request or limit of CPU, memory or storage. Few nodes have other resources, such as
     /// GPUs, so more of those can keep a pod from starting.
     #[doc(hidden)]
@@ -111,6 +124,7 @@ impl Change {
             set_by: None,
             omitted: None,
             bears_on_resilience: true,
+            checksum: None,
         }
     }
 }
@@ -146,7 +160,12 @@ impl<'a> Comparison<'a> {
         found.extend(text_changes(base, head));
         let (mut changes, edits): (Vec<Change>, _) = found.into_iter().unzip();
         let drafts = [base, head].map(|side| side.imported.system.draft("", &[]));
+        let referenced = newly_referenced_text(base, head);
         for change in &mut changes {
+            // A newly referenced file has no change of its own, and any change can be the one that refers to it.
+            if !referenced.is_empty() {
+                *change = change.clone().with_content(referenced.as_bytes());
+            }
             let is_old = change.action == Action::Removed;
             let imported = &if is_old { base } else { head }.imported;
             let omitted = omitted(change, drafts[usize::from(!is_old)].omissions(), &imported.system);
@@ -200,6 +219,12 @@ fn by_key<'a>(side: &'a Snapshot, texts: &'a BTreeMap<String, String>) -> Texts<
     texts.iter().map(|(name, text)| (side.key(name), (name.as_str(), text.as_str()))).collect()
 }
 
+/// The text of the files that only `head` refers to, such as a new `env_file`.
+fn newly_referenced_text(base: &Snapshot, head: &Snapshot) -> String {
+    let [old, new] = [base, head].map(|side| by_key(side, &side.opened));
+    new.iter().filter(|(key, _)| !old.contains_key(*key)).map(|(_, (_, text))| *text).collect()
+}
+
 /// The changes in the files that are not compared as YAML.
 fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
     let [mut old, new] = [base, head].map(|side| {
@@ -220,12 +245,15 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
                 Some(before) => found.extend(line_diff::changes(*before, *file)),
                 // Skip a newly referenced file: the line that refers to it is already reported as a change.
                 None if is_opened => {}
-                None => found.push((Change::new(file.0, 0, Action::Added), Edit::RemoveFile(file.0.to_owned()))),
+                None => {
+                    let change = Change::new(file.0, 0, Action::Added).with_content(file.1.as_bytes());
+                    found.push((change, Edit::RemoveFile(file.0.to_owned())));
+                }
             }
         }
         for (_, (name, text)) in old.iter().filter(|(key, _)| !is_opened && !new.contains_key(*key)) {
             let file = is_input.then(|| File { name: (*name).to_owned(), text: (*text).to_owned() });
-            found.push((Change::new(name, 0, Action::Removed), Edit::RestoreFile(file)));
+            found.push((Change::new(name, 0, Action::Removed).with_content(text.as_bytes()), Edit::RestoreFile(file)));
         }
     }
     found

@@ -193,7 +193,7 @@ pub(super) fn describe(document: &Node, difference: &Difference<'_>) -> Change {
         Some(Step::Renamed(before, after)) => (Some(before.clone()), Some(after.clone())),
         _ => (shown(old), shown(new)),
     };
-    Change {
+    let change = Change {
         end_line: (last > first).then_some(last),
         object: if kind.is_empty() { String::new() } else { format!("{kind} {name}") },
         before,
@@ -202,5 +202,10 @@ pub(super) fn describe(document: &Node, difference: &Difference<'_>) -> Change {
         omitted: unsimulated(document, difference).map(str::to_owned),
         bears_on_resilience: relevance::bears_on_resilience(kind, difference),
         ..Change::new(file, first, Action::of(old.is_some(), new.is_some()))
-    }
+    };
+    // Neither a removal nor a value that is shown in full needs a checksum.
+    let is_hidden = |new: &&Node| change.after.is_none() || change.after.as_deref() != new.peek();
+    let Some(new) = new.filter(is_hidden) else { return change };
+    let values = [old.map(yaml::write::flow).unwrap_or_default(), yaml::write::flow(new)];
+    change.with_content(values.join("\n").as_bytes())
 }

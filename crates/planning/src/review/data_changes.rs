@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::path::{self, PathBuf};
+use std::path;
 
 use gameday_analysis::built_in;
 use gameday_syntax::tree::Item;
@@ -22,7 +22,8 @@ pub(super) struct ChangedFile {
     name: Item,
     /// The absolute path of the old file as a string literal. `None` if the old file is built in.
     old: Option<Item>,
-    new: PathBuf,
+    /// The change to the file as a whole.
+    whole: Change,
 }
 
 /// Returns the changed data files that both versions use.
@@ -33,7 +34,8 @@ pub(super) fn find(case: &Case<'_>) -> Vec<ChangedFile> {
         ChangedFile {
             name: Item::string(name),
             old: old_path.map(|path| Item::string(&path.to_string_lossy())),
-            new: new.folder().join(name),
+            whole: Change::new(&new.folder().join(name).to_string_lossy(), 0, Action::Changed)
+                .with_content(&content(new, name).unwrap_or_default()),
         }
     };
     let [old_names, new_names] = [old, new].map(|side| names(case, side));
@@ -86,15 +88,17 @@ impl ChangedFile {
         let [old, name] = [old, &self.name].map(Item::compact);
         let Some(before) = change.before.as_mut().filter(|before| before.contains(&old)) else { return };
         *before = before.replace(&old, &name);
+        // One change can name several files.
+        change.checksum = self.whole.checksum.map(|own| own.wrapping_add(change.checksum.unwrap_or(0)));
         if change.before == change.after {
-            change.position = Change::new(&self.new.to_string_lossy(), 0, Action::Changed).position;
+            change.position = self.whole.position.clone();
             (change.before, change.after) = (None, None);
         }
     }
 
     /// The change for a file that only the assumptions or an override name.
     pub(super) fn untested(&self) -> Change {
-        let mut change = Change::new(&self.new.to_string_lossy(), 0, Action::Changed);
+        let mut change = self.whole.clone();
         change.omitted = Some("the review cannot test a change to this file; use `gameday compare`".to_owned());
         change
     }

@@ -55,8 +55,9 @@ fn unless_accepted(condition: String, causes: &[usize], changes: &[ReviewedChang
 /// Names each change, and marks the regressions for which only accepted changes are responsible.
 fn accept(review: &mut Review, target: &str, accepted: &BTreeMap<String, String>) {
     for reviewed in &mut review.changes {
-        let Change { object, field, action, before, after, .. } = &reviewed.change;
-        let text = format!("{target} {object} {field} {action:?} {before:?} {after:?}");
+        let Change { object, field, action, before, after, checksum, .. } = &reviewed.change;
+        let checksum = checksum.map(|checksum| format!(" {checksum}")).unwrap_or_default();
+        let text = format!("{target} {object} {field} {action:?} {before:?} {after:?}{checksum}");
         reviewed.id = format!("change-{:08x}", hash_name(&text) as u32);
         reviewed.accepted = accepted.get(&reviewed.id).cloned();
     }

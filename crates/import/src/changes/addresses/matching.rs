@@ -53,7 +53,8 @@ impl<'a> Version<'a> {
             }
         }
         let caller = setting.caller;
-        let is_longer = unmatched.len() > lost.len();
+        lost.retain(|old| !old.is_dispensable);
+        let is_longer = unmatched.iter().filter(|new| !new.lacks_listener).count() > lost.len();
         let addition = (is_longer && unmatched.iter().any(|new| !self.confirms_addition(old, new)))
             .then(|| format!("{caller} can reach a server at each added address"));
         let condition = |old: &Address<'a>| {
@@ -68,7 +69,7 @@ impl<'a> Version<'a> {
                 Mismatch::Server => format!("{caller} does not use this setting to reach {callee}"),
             }
         };
-        lost.into_iter().filter(|old| !old.is_dispensable).map(condition).chain(addition).collect()
+        lost.into_iter().map(condition).chain(addition).collect()
     }
 
     /// Whether the files show a server at `new`, which has joined the `old` entries of a list.
@@ -78,9 +79,10 @@ impl<'a> Version<'a> {
         }
         let is_known_host = !new.callees.is_empty() && !new.host.contains('.');
         let is_like_others = old.iter().any(|old| (old.scheme, old.port, old.path) == (new.scheme, new.port, new.path));
+        let is_open = new.port.is_some_and(|port| self.listener(new, port).is_some());
+        let is_closed = new.port.is_some() && !is_open && self.has_other_listener(new, None);
         // The routes of a proxy lead to unrelated servers, so their ports and paths may differ.
-        let is_open_route = new.is_route && new.port.is_some_and(|port| self.listener(new, port).is_some());
-        is_known_host && (is_like_others || is_open_route)
+        is_known_host && (is_like_others && !is_closed || new.is_route && is_open)
     }
 
     /// The largest difference between two addresses that the files do not show to be harmless.
@@ -111,11 +113,12 @@ impl<'a> Version<'a> {
     /// management UI of a broker, may speak another protocol.
     fn confirms_port(&self, old: &Address<'a>, new: &Address<'a>) -> bool {
         let [before, after] = [old.port, new.port].map(|port| self.listener(new, port?));
+        // An address without a port may have used any listener.
         let replaces_old = if old.port.is_some() { before.is_none() } else { !self.has_other_listener(new, after) };
         after.is_some() && (replaces_old || before == after)
     }
 
-    /// Whether the host of `address` has a listener besides `listener`. An address without a port may have used it.
+    /// Whether the host of `address` has a listener besides `listener`.
     fn has_other_listener(&self, address: &Address<'a>, listener: Option<u16>) -> bool {
         let mappings = address.service.iter().flat_map(|service| &service.ports);
         let mut ports: Vec<u16> = mappings.filter_map(|mapping| mapping.port.parse().ok()).collect();
