@@ -168,6 +168,9 @@ const COMPOSE: &str = "services:
 fn every_part_of_an_address_counts_inside_and_outside_the_files() {
     for (old, new, reason) in [
         ("5432", "5433", Some("scheme and port")),
+        ("5432", "99999", Some("scheme and port")),
+        ("5432", "1", Some("scheme and port")),
+        ("5432", "543z", Some("scheme and port")),
         ("5432/shop", "5432/shp", Some("path or database")),
         ("db.prod", "db.prd", Some("can replace the old one")),
         ("https://pay", "http://pay", Some("scheme and port")),
@@ -338,4 +341,18 @@ fn accepting_a_reference_to_a_file_does_not_accept_other_content() {
         scratch.json(4, REVIEW)["changes"][0]["id"].clone()
     });
     assert_ne!(first, second);
+}
+
+#[test]
+fn a_host_in_an_env_file_is_compared_but_not_shown() {
+    for setting in ["env_file: .env", "environment: ['DB_URL=${DB_URL}']", "command: ['--db-url=${DB_URL}']"] {
+        let compose = format!("services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    {setting}\n");
+        for (old, new, code) in [("hidden.", "hidden2.", 4), ("hunter2", "hunter3", 0)] {
+            let variables = "DB_URL=postgres://web:hunter2@hidden.example.com:5432/shop\n";
+            let scratch = Scratch::repository(&[("compose.yaml", &compose), (".env", variables)]);
+            scratch.replace(".env", old, new);
+            let review = scratch.json(code, REVIEW).to_string();
+            assert!(!review.contains("hidden") && !review.contains("hunter"), "{review}");
+        }
+    }
 }

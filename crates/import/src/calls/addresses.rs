@@ -20,6 +20,8 @@ pub(super) struct Address<'a> {
     pub(super) scheme: &'a str,
     pub(super) host: &'a str,
     pub(super) port: Option<u16>,
+    /// Whether a number follows the host that is not a usable port, as in `db:99999`.
+    pub(super) has_invalid_port: bool,
     /// The path of a URL, such as the name of a database, without its query.
     pub(super) path: &'a str,
     /// The nearest key or flag before the address.
@@ -100,6 +102,8 @@ pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
                 scheme,
                 host: name.trim_end_matches('.'),
                 port,
+                has_invalid_port: port.is_none()
+                    && after.strip_prefix(':').is_some_and(|rest| !digits(rest).is_empty()),
                 path: path(after),
                 key,
                 section: "",

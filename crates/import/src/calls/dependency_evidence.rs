@@ -364,7 +364,8 @@ impl Resolver<'_> {
             key: address.key.to_owned(),
             scheme: address.scheme.to_ascii_lowercase() + if address.is_srv { "+srv" } else { "" },
             host: address.host.to_ascii_lowercase() + if address.is_absolute { "." } else { "" },
-            port: address.port,
+            // No server listens on port 0, whereas a missing port would stand for the default of the scheme.
+            port: address.port.or(address.has_invalid_port.then_some(0)),
             path: address.path.to_owned(),
             is_padded: address.is_padded,
             service: mention.service().map(str::to_owned),

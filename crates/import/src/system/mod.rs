@@ -124,6 +124,9 @@ pub struct System {
     /// only an init container uses it.
     #[serde(skip)]
     pub(crate) written_addresses: BTreeMap<String, Vec<(std::sync::Arc<WrittenAddress>, bool)>>,
+    /// The host names from `.env` files, by the names that replace them. Only a comparison of versions may use them.
+    #[serde(skip)]
+    pub(crate) private_hosts: BTreeMap<String, crate::system::Secret>,
 }
 
 /// A note to the user about the imported files.

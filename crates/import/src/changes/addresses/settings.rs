@@ -69,9 +69,10 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     // A final slash makes nginx's `proxy_pass` replace the prefix of each request's path.
     let path = if is_route { &written.path } else { written.path.trim_end_matches('/') };
     let stated_port = written.port.or_else(|| programs().find_map(|program| separate_port(program, written)));
+    let host = system.private_hosts.get(&written.host).and_then(Secret::expose).unwrap_or(&written.host);
     Address {
         scheme,
-        host: shortened(&written.host, namespace),
+        host: shortened(host, namespace),
         port: stated_port.or_else(|| usual_port(scheme, &written.key)),
         is_bare_host: scheme.is_empty() && written.port.is_none(),
         lacks_listener: false,
