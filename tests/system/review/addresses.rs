@@ -290,7 +290,8 @@ fn an_added_entry_or_port_needs_a_server_in_the_files() {
         format!(
             "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    depends_on: [tax, tax2, broker]\n    \
              environment: ['{variable}']\n  tax:\n    image: shop/tax\n    expose: [8080, 9090]\n  \
-             tax2:\n    image: shop/tax\n    expose: [8080]\n  broker:\n    image: rabbitmq:4-management\n"
+             tax2:\n    image: shop/tax\n    expose: [8080]\n  broker:\n    image: rabbitmq:4-management\n    \
+             ports: [15672]\n"
         )
     };
     for (old, suffix, reason) in [
@@ -300,7 +301,11 @@ fn an_added_entry_or_port_needs_a_server_in_the_files() {
         ("DB_HOSTS=a.example.com:5432", ",b.example.com:5432", Some("each added address")),
         ("TAX_HOST=tax", ":9090", Some("scheme and port")),
         ("BROKER_HOST=broker", ":15672", Some("scheme and port")),
-        ("TAX_HOST=tax2", ":8080", None),
+        ("TAX_HOST=tax2", ":8080", Some("scheme and port")),
+        ("BROKER_URL=amqp://broker", ":15672", Some("scheme and port")),
+        ("BROKER_URL=amqp://broker", ":5672", None),
+        ("TAX_HOSTS=tax:8080", ",localhost:8080", Some("each added address")),
+        ("TAX_NODES=tax:8080", ",tax9:8080", Some("each added address")),
         ("CORS_ORIGINS=https://a.example.com", ",https://b.example.com", None),
         ("TAX_HOSTS=tax:8080", ",tax2:8080", None),
     ] {

@@ -46,6 +46,15 @@ fn slower_recorded_service_times_are_a_regression() {
 }
 
 #[test]
+fn the_id_of_a_change_depends_on_the_content_of_the_file() {
+    let edit = (r#"Work("60ms")"#, r#"Work(Empirical(file: "t.csv"))"#);
+    let id = |new| review("ids", edit, "t.csv", ["time_ms\n20\n", new]).1["changes"][0]["id"].clone();
+    let [first, again, other] = ["time_ms\n19\n", "time_ms\r\n19\r\n", "time_ms\n18\n"].map(id);
+    assert_eq!(first, again);
+    assert_ne!(first, other);
+}
+
+#[test]
 fn a_script_that_scales_down_too_far_is_a_regression() {
     let edit = ("workers: 1,", r#"workers: 1, autoscaler: Script(file: "scale.rhai", min: 1, max: 9),"#);
     assert_regression(review("script", edit, "scale.rhai", ["4", "1"]), "new/scale.rhai");

@@ -4,6 +4,7 @@ mod addresses;
 mod applying;
 mod changes;
 mod chaos_mesh;
+mod connection_options;
 mod data_files;
 mod guesses;
 #[cfg(unix)]

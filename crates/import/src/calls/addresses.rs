@@ -174,9 +174,22 @@ pub(super) fn in_file(text: &str) -> Vec<Address<'_>> {
 
 /// The trimmed lines of a configuration file that are not comments, each after the line that opens its section.
 pub(crate) fn lines_by_section(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    let is_setting = |line: &str| !(line.is_empty() || line.starts_with(['#', ';']) || line.starts_with("//"));
     let mut sections = Sections::default();
-    text.lines().filter(move |line| is_setting(line.trim())).map(move |line| (sections.enter(line), line.trim()))
+    setting_lines(text).map(move |line| (sections.enter(line), line.trim()))
+}
+
+/// The same lines, each after the lines that open all its sections. A line that opens a section is in that section.
+pub(crate) fn lines_by_path(text: &str) -> impl Iterator<Item = (String, &str)> {
+    let mut sections = Sections::default();
+    setting_lines(text).map(move |line| {
+        sections.enter(line);
+        (Vec::from_iter(sections.0.iter().map(|(_, section)| *section)).join(" "), line.trim())
+    })
+}
+
+fn setting_lines(text: &str) -> impl Iterator<Item = &str> {
+    let is_setting = |line: &str| !(line.is_empty() || line.starts_with(['#', ';']) || line.starts_with("//"));
+    text.lines().filter(move |line| is_setting(line.trim()))
 }
 
 /// The port of the loopback address in the `value` of the variable `name`, if requests are likely to need it.

@@ -238,10 +238,10 @@ impl Resolver<'_> {
         if name.is_not_called() {
             return Vec::new();
         }
-        let mention = |address: &Address<'_>| self.mention(address, &name, by, &value.origin);
-        let mut found: Vec<Mention> = shown.iter().filter_map(mention).collect();
+        let mention = |address| (address, self.mention(&address, &name, by, &value.origin));
+        let mut found = with_other_entries(shown.into_iter().map(mention));
         if found.is_empty() && secret.is_some() {
-            found.extend(hidden.iter().flatten().filter_map(mention).map(redact));
+            found.extend(with_other_entries(hidden.iter().flatten().copied().map(mention)).into_iter().map(redact));
             if hidden.is_none() && name.is_address() && !name.engines().is_empty() {
                 let written = WrittenAddress { setting: by.clone(), key: by.clone(), ..WrittenAddress::default() };
                 let written = Some(Arc::new(written));
@@ -260,17 +260,17 @@ impl Resolver<'_> {
                 // known service.
                 let is_plain = address.key.starts_with('-') || !address.scheme.starts_with("http");
                 let mention = self.mention(&address, &Name::default(), ARGUMENTS, &argument.origin);
-                found.extend(mention.filter(|mention| is_plain || mention.service().is_some()));
+                found.push((address, mention.filter(|mention| is_plain || mention.service().is_some())));
             }
             let is_flag = argument.value.starts_with('-') && !argument.value.contains(['=', ' ']);
             flag = if is_flag { &argument.value } else { "" };
         }
-        found
+        with_other_entries(found)
     }
 
     /// Finds the addresses in a configuration file.
     fn file(self, file: &MountedFile, text: &str) -> Vec<Mention> {
-        if NOT_CONFIGURATION.iter().any(|extension| file.path.ends_with(extension)) {
+        if !is_configuration(&file.path) {
             return Vec::new();
         }
         let mention = |address: Address<'_>| {
@@ -282,8 +282,8 @@ impl Resolver<'_> {
             };
             self.mention(&address, &Name::default(), &file.path, &file.origin).or_else(outside)
         };
-        let found = addresses::in_file(text).into_iter().filter_map(mention);
-        found.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
+        let found = with_other_entries(addresses::in_file(text).into_iter().map(|address| (address, mention(address))));
+        found.into_iter().map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
     }
 
     /// Finds references to imported services in a line of source code.
@@ -369,9 +369,33 @@ impl Resolver<'_> {
             path: address.path.to_owned(),
             is_padded: address.is_padded,
             service: mention.service().map(str::to_owned),
+            other_entries: Arc::default(),
         };
         Some(Mention { written: Some(Arc::new(written)), port: address.port, is_telemetry, doubt, ..mention })
     }
+}
+
+/// Whether the mounted file at `path` can hold settings.
+pub(crate) fn is_configuration(path: &str) -> bool {
+    !NOT_CONFIGURATION.iter().any(|extension| path.ends_with(extension))
+}
+
+/// Keeps the addresses that are calls, and gives each of them the entries of its list that are not.
+fn with_other_entries<'a>(addresses: impl IntoIterator<Item = (Address<'a>, Option<Mention>)>) -> Vec<Mention> {
+    let addresses = Vec::from_iter(addresses);
+    let mut others: BTreeMap<_, Arc<BTreeSet<_>>> = BTreeMap::new();
+    for (address, _) in addresses.iter().filter(|(address, mention)| mention.is_none() && !address.key.is_empty()) {
+        let entries = others.entry((address.section, address.key)).or_default();
+        Arc::make_mut(entries).insert((address.host.to_owned(), address.port));
+    }
+    let complete = |(address, mention): (Address<'a>, Option<Mention>)| {
+        let mut mention = mention?;
+        if let Some((written, entries)) = mention.written.as_mut().zip(others.get(&(address.section, address.key))) {
+            Arc::make_mut(written).other_entries = Arc::clone(entries);
+        }
+        Some(mention)
+    };
+    addresses.into_iter().filter_map(complete).collect()
 }
 
 /// Redacts an address from a Secret, so that a scenario names only the imported service that it refers to.

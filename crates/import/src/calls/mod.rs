@@ -14,6 +14,7 @@ mod address_resolution;
 mod address_setting_names;
 mod addresses;
 mod bad_addresses;
+mod connection_options;
 mod dependency_evidence;
 mod entry_points;
 mod graph_algorithms;
@@ -27,7 +28,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use self::address_resolution::{Callee, Link, Node};
-pub(crate) use self::addresses::{called_local_port, lines_by_section};
+pub(crate) use self::addresses::{called_local_port, lines_by_path, lines_by_section};
+pub(crate) use self::connection_options::ConnectionOption;
+pub(crate) use self::dependency_evidence::is_configuration;
 use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
 use self::workload_index::{Exposure, Survey};

@@ -15,6 +15,7 @@ mod inheritance;
 mod instances;
 mod limits;
 mod listen;
+mod location_order;
 mod locations;
 mod proxy_pass;
 mod routes;
@@ -27,6 +28,7 @@ use std::collections::BTreeSet;
 
 use self::inheritance::{Scope, default};
 use self::instances::Instance;
+pub(crate) use self::location_order::reorders_locations;
 use self::locations::{Site, port};
 use self::proxy_pass::Context;
 use crate::proxy::container_lookup::Environment;

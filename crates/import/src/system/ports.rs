@@ -1,6 +1,8 @@
 //! The ports of pods and Services, and the addresses that refer to them.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 use super::{Service, Workload};
 use crate::value_origin::Origin;
@@ -88,6 +90,8 @@ pub(crate) struct WrittenAddress {
     pub(crate) is_padded: bool,
     /// The Service that the host names, if it is in the files.
     pub(crate) service: Option<String>,
+    /// The hosts and ports under the same key that are not taken for calls, such as `localhost`.
+    pub(crate) other_entries: Arc<BTreeSet<(String, Option<u16>)>>,
 }
 
 impl fmt::Debug for WrittenAddress {

@@ -1,11 +1,12 @@
 //! Decides whether a later version has an equivalent of each old address.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::NewNames;
 use super::settings::{self, Address, Setting};
+use super::{NewNames, containers};
 use crate::System;
 use crate::listen_address_mismatches::{default_ports, known_ports};
+use crate::system::{Service, Workload};
 
 /// How an address differs from its predecessor, from the smallest difference to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,14 +21,15 @@ enum Mismatch {
 
 /// The addresses of a version that follows the old one.
 pub(super) struct Version<'a> {
+    old_system: &'a System,
     system: &'a System,
     settings: BTreeMap<Setting<'a>, Vec<Address<'a>>>,
     new_names: &'a NewNames<'a>,
 }
 
 impl<'a> Version<'a> {
-    pub(super) fn of(system: &'a System, new_names: &'a NewNames<'a>) -> Version<'a> {
-        Version { system, settings: settings::of(system), new_names }
+    pub(super) fn of(old_system: &'a System, system: &'a System, new_names: &'a NewNames<'a>) -> Version<'a> {
+        Version { old_system, system, settings: settings::of(system), new_names }
     }
 
     /// Whether this version has the workload `old`, under any name.
@@ -40,10 +42,18 @@ impl<'a> Version<'a> {
         self.new_names.get(old).copied().filter(|new| self.system.workload(new).is_some()).unwrap_or(old)
     }
 
+    /// What must be true for the workload `old` to work with the options that it has in this version.
+    pub(super) fn option_conditions(&self, old: &'a Workload) -> BTreeSet<String> {
+        let new = self.system.workload(self.name(&old.name));
+        new.map(|new| containers::conditions((self.old_system, old), (self.system, new))).unwrap_or_default()
+    }
+
     /// What must be true for the caller to work, if `setting` has lost some of its `old` addresses or gained others.
     pub(super) fn conditions(&self, setting: &Setting<'a>, old: &[Address<'a>]) -> Vec<String> {
         let setting = Setting { caller: self.name(setting.caller), ..*setting };
-        let mut unmatched = Vec::from_iter(self.settings.get(&setting).into_iter().flatten());
+        let new = self.settings.get(&setting).map_or(&[][..], Vec::as_slice);
+        let gains_unknown = !other_entries(self.system, new).is_subset(&other_entries(self.old_system, old));
+        let mut unmatched = Vec::from_iter(new);
         // A new address stands for only one old one, so that an intact entry of a list cannot excuse a broken one.
         let mut lost = Vec::new();
         for old in old {
@@ -55,7 +65,8 @@ impl<'a> Version<'a> {
         let caller = setting.caller;
         lost.retain(|old| !old.is_dispensable);
         let is_longer = unmatched.iter().filter(|new| !new.lacks_listener).count() > lost.len();
-        let addition = (is_longer && unmatched.iter().any(|new| !self.confirms_addition(old, new)))
+        let gains_call = is_longer && unmatched.iter().any(|new| !self.confirms_addition(old, new));
+        let addition = (gains_call || gains_unknown && lost.is_empty())
             .then(|| format!("{caller} can reach a server at each added address"));
         let condition = |old: &Address<'a>| {
             let closest = unmatched.iter().filter_map(|new| self.mismatch(old, new)).min();
@@ -79,8 +90,8 @@ impl<'a> Version<'a> {
         }
         let is_known_host = !new.callees.is_empty() && !new.host.contains('.');
         let is_like_others = old.iter().any(|old| (old.scheme, old.port, old.path) == (new.scheme, new.port, new.path));
-        let is_open = new.port.is_some_and(|port| self.listener(new, port).is_some());
-        let is_closed = new.port.is_some() && !is_open && self.has_other_listener(new, None);
+        let is_open = new.port.is_some_and(|port| listener(self.system, new, port).is_some());
+        let is_closed = new.port.is_some() && !is_open && self.has_listener(new);
         // The routes of a proxy lead to unrelated servers, so their ports and paths may differ.
         is_known_host && (is_like_others && !is_closed || new.is_route && is_open)
     }
@@ -105,42 +116,58 @@ impl<'a> Version<'a> {
     }
 
     fn may_miss_port(&self, old: &Address<'a>, new: &Address<'a>) -> bool {
-        let drops_port = new.is_bare_host && !old.is_bare_host;
-        drops_port || new.lacks_listener || new.port != old.port && !self.confirms_port(old, new)
+        // A program expects either a host or a host with its port, and the files do not show that it accepts both.
+        let changes_form = new.is_bare_host != old.is_bare_host;
+        changes_form || new.lacks_listener || new.port != old.port && !self.confirms_port(old, new)
     }
 
     /// Whether the new port replaces the old one, or leads to the same listener. A second listener, such as the
     /// management UI of a broker, may speak another protocol.
     fn confirms_port(&self, old: &Address<'a>, new: &Address<'a>) -> bool {
-        let [before, after] = [old.port, new.port].map(|port| self.listener(new, port?));
-        // An address without a port may have used any listener.
-        let replaces_old = if old.port.is_some() { before.is_none() } else { !self.has_other_listener(new, after) };
-        after.is_some() && (replaces_old || before == after)
+        let [before, after] = [old.port, new.port].map(|port| listener(self.system, new, port?));
+        // Compose need not declare a port, so one that was never declared may still be open.
+        let is_closed = |port| listener(self.old_system, old, port).is_some() || self.knows_all_ports(new, port);
+        after.is_some() && (before == after || before.is_none() && old.port.is_some_and(is_closed))
     }
 
-    /// Whether the host of `address` has a listener besides `listener`.
-    fn has_other_listener(&self, address: &Address<'a>, listener: Option<u16>) -> bool {
-        let mappings = address.service.iter().flat_map(|service| &service.ports);
-        let mut ports: Vec<u16> = mappings.filter_map(|mapping| mapping.port.parse().ok()).collect();
-        for callee in address.callees.iter().filter_map(|name| self.system.workload(name)) {
-            let declared = callee.process.containers.iter().flat_map(|program| &program.ports);
-            ports.extend(declared.map(|port| port.number));
-            ports.extend(default_ports(callee).unwrap_or_default());
-        }
-        ports.into_iter().filter_map(|port| self.listener(address, port)).any(|other| Some(other) != listener)
+    /// Whether the files would show it if the host of `address` listened on `port`.
+    fn knows_all_ports(&self, address: &Address<'a>, port: u16) -> bool {
+        let mut callees = address.callees.iter().filter_map(|name| self.system.workload(name));
+        address.service.is_some_and(translates_ports) || callees.any(|callee| known_ports(callee, port).is_some())
     }
 
-    /// The container port that a connection to `port` on the host of `address` reaches, if the files declare it.
-    fn listener(&self, address: &Address<'a>, port: u16) -> Option<u16> {
-        let service = address.service?;
-        let callee = self.system.workload(address.callees.first()?)?;
-        // Neither Compose nor a headless Service translates ports.
-        if service.ports.is_empty() || service.access.is_headless {
-            let mut declared = callee.process.containers.iter().flat_map(|program| &program.ports);
-            let is_default = known_ports(callee, port).is_some_and(|ports| ports.contains(&port));
-            return (is_default || declared.any(|declared| declared.number == port)).then_some(port);
-        }
-        let mapping = service.ports.iter().find(|mapping| mapping.port.parse() == Ok(port))?;
-        callee.ports.resolve(&mapping.target_port)
+    /// Whether the files show any port on which the host of `address` listens.
+    fn has_listener(&self, address: &Address<'a>) -> bool {
+        let has_ports = |callee: &Workload| {
+            default_ports(callee).is_some() || callee.process.containers.iter().any(|program| !program.ports.is_empty())
+        };
+        let mut callees = address.callees.iter().filter_map(|name| self.system.workload(name));
+        address.service.is_some_and(translates_ports) || callees.any(has_ports)
     }
+}
+
+/// The hosts and ports beside `addresses` that are not taken for calls.
+fn other_entries<'a>(system: &'a System, addresses: &[Address<'a>]) -> BTreeSet<(&'a str, Option<u16>)> {
+    let mut lists = Vec::from_iter(addresses.iter().filter_map(|address| address.other_entries));
+    // The addresses of one list share their set.
+    lists.dedup_by(|a, b| std::ptr::eq(*a, *b));
+    lists.into_iter().flatten().map(|(host, port)| (settings::revealed(system, host), *port)).collect()
+}
+
+/// Whether `service` forwards only its own ports. Compose and a headless Service connect straight to a container.
+fn translates_ports(service: &Service) -> bool {
+    !service.ports.is_empty() && !service.access.is_headless
+}
+
+/// The container port that a connection to `port` on the host of `address` reaches, if the files declare it.
+fn listener(system: &System, address: &Address<'_>, port: u16) -> Option<u16> {
+    let service = address.service?;
+    let callee = system.workload(address.callees.first()?)?;
+    if !translates_ports(service) {
+        let mut declared = callee.process.containers.iter().flat_map(|program| &program.ports);
+        let is_default = known_ports(callee, port).is_some_and(|ports| ports.contains(&port));
+        return (is_default || declared.any(|declared| declared.number == port)).then_some(port);
+    }
+    let mapping = service.ports.iter().find(|mapping| mapping.port.parse() == Ok(port))?;
+    callee.ports.resolve(&mapping.target_port)
 }

@@ -4,7 +4,9 @@
 //! version must therefore remain in its setting, either unchanged or in a form that the files confirm. The responsible
 //! change is found by reverting changes, so it does not matter how the setting is written.
 
+mod containers;
 mod matching;
+mod options;
 mod settings;
 mod sidecars;
 
@@ -13,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::matching::Version;
 use self::settings::{Address, Setting};
 use super::Comparison;
+use crate::system::Workload;
 
 /// The most conditions that one change lists. A shared list of addresses has one for each workload.
 const LISTED_MAX: usize = 3;
@@ -24,9 +27,10 @@ impl Comparison<'_> {
     /// The condition under which each change to an address is safe, by the index of that change.
     #[doc(hidden)]
     pub fn address_conditions(&self, new_names: &NewNames<'_>) -> BTreeMap<usize, String> {
-        let head = Version::of(&self.head.imported.system, new_names);
+        let base = &self.base.imported.system;
+        let head = Version::of(base, &self.head.imported.system, new_names);
         let mut doubts = Vec::new();
-        for (setting, mut addresses) in settings::of(&self.base.imported.system) {
+        for (setting, mut addresses) in settings::of(base) {
             for old in &mut addresses {
                 // The removal of a workload is a doubt already.
                 let is_removed = !old.callees.is_empty() && !old.callees.iter().any(|name| head.has(name));
@@ -34,8 +38,12 @@ impl Comparison<'_> {
             }
             let conditions = head.conditions(&setting, &addresses);
             if head.has(setting.caller) && !conditions.is_empty() {
-                doubts.push(Doubt { setting, addresses, conditions });
+                doubts.push(Doubt { subject: Subject::Setting(setting, addresses), conditions });
             }
+        }
+        for workload in &base.workloads {
+            let doubt = |condition| Doubt { subject: Subject::Options(workload), conditions: vec![condition] };
+            doubts.extend(head.option_conditions(workload).into_iter().map(doubt));
         }
         let mut attribution = Attribution { comparison: self, new_names, found: BTreeMap::new() };
         attribution.bisect(&Vec::from_iter(0..self.changes.len()), doubts.iter().collect());
@@ -51,11 +59,26 @@ fn sentence(conditions: &BTreeSet<&str>) -> String {
     }
 }
 
-/// A setting that differs from its old `addresses`, and the conditions under which that is safe.
+/// A part of the old version that has changed, and the conditions under which that is safe.
 struct Doubt<'a> {
-    setting: Setting<'a>,
-    addresses: Vec<Address<'a>>,
+    subject: Subject<'a>,
     conditions: Vec<String>,
+}
+
+enum Subject<'a> {
+    /// A setting with its old addresses.
+    Setting(Setting<'a>, Vec<Address<'a>>),
+    /// The connection options of an old workload.
+    Options(&'a Workload),
+}
+
+impl<'a> Doubt<'a> {
+    fn remains_in(&self, version: &Version<'a>) -> bool {
+        match &self.subject {
+            Subject::Setting(setting, addresses) => !version.conditions(setting, addresses).is_empty(),
+            Subject::Options(old) => version.option_conditions(old).iter().any(|own| self.conditions.contains(own)),
+        }
+    }
 }
 
 struct Attribution<'a> {
@@ -97,8 +120,8 @@ impl<'a> Attribution<'a> {
         let Some(Ok(system)) = (!doubts.is_empty()).then(|| self.comparison.reverted(changes)) else {
             return (Vec::new(), doubts);
         };
-        let version = Version::of(&system, self.new_names);
-        doubts.into_iter().partition(|doubt| version.conditions(&doubt.setting, &doubt.addresses).is_empty())
+        let version = Version::of(&self.comparison.base.imported.system, &system, self.new_names);
+        doubts.into_iter().partition(|doubt| !doubt.remains_in(&version))
     }
 
     fn blame(&mut self, changes: &[usize], doubts: &[&'a Doubt<'a>]) {

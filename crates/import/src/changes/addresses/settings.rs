@@ -1,6 +1,6 @@
 //! Lists the addresses in the settings of all workloads, in a form that two versions can compare.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::sidecars;
 use crate::calls::lines_by_section;
@@ -38,6 +38,8 @@ pub(super) struct Address<'a> {
     pub(super) service: Option<&'a Service>,
     /// The workloads behind `service`. There are none for a server outside the files.
     pub(super) callees: &'a [String],
+    /// The hosts and ports in the same list that are not taken for calls, such as `localhost`.
+    pub(super) other_entries: Option<&'a BTreeSet<(String, Option<u16>)>>,
 }
 
 pub(super) fn of(system: &System) -> BTreeMap<Setting<'_>, Vec<Address<'_>>> {
@@ -69,10 +71,9 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     // A final slash makes nginx's `proxy_pass` replace the prefix of each request's path.
     let path = if is_route { &written.path } else { written.path.trim_end_matches('/') };
     let stated_port = written.port.or_else(|| programs().find_map(|program| separate_port(program, written)));
-    let host = system.private_hosts.get(&written.host).and_then(Secret::expose).unwrap_or(&written.host);
     Address {
         scheme,
-        host: shortened(host, namespace),
+        host: shortened(revealed(system, &written.host), namespace),
         port: stated_port.or_else(|| usual_port(scheme, &written.key)),
         is_bare_host: scheme.is_empty() && written.port.is_none(),
         lacks_listener: false,
@@ -82,7 +83,13 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
         is_route,
         service,
         callees,
+        other_entries: Some(&written.other_entries),
     }
+}
+
+/// The real name of `host`, which the import has replaced if it comes from an env file.
+pub(super) fn revealed<'a>(system: &'a System, host: &'a str) -> &'a str {
+    system.private_hosts.get(host).and_then(Secret::expose).unwrap_or(host)
 }
 
 pub(super) fn variable<'a>(program: &'a Program, name: &str) -> Option<&'a str> {

@@ -1,0 +1,100 @@
+//! Tests that a review does not pass a changed option that can break a connection.
+
+use crate::support::scratch::Scratch;
+
+const REVIEW: &str = "review --base main . --fail-on-inconclusive";
+const SESSION: Option<&str> = Some("accepts the connection options");
+const LOST_ENTRY: Option<&str> = Some("has lost");
+const WEB: &str = "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n";
+
+/// Replaces `old` by `new` in the first of `files`, and expects a pass or else a change with this `reason`.
+#[track_caller]
+fn assert_review(files: &[(&str, &str)], old: &str, new: &str, reason: Option<&str>) {
+    let scratch = Scratch::repository(files);
+    scratch.replace(files[0].0, old, new);
+    let review = scratch.json(if reason.is_some() { 4 } else { 0 }, REVIEW);
+    assert!(reason.is_none_or(|reason| review["changes"].to_string().contains(reason)), "{new}\n{review:#}");
+    assert!(!review.to_string().contains("hidden"), "{review:#}");
+}
+
+#[test]
+fn options_in_variables_are_compared_but_not_shown() {
+    let compose = format!("{WEB}    env_file: web.env\n");
+    let origins = "CORS_ORIGINS=https://a.hidden.com,https://b.hidden.com";
+    for (variable, old, new, reason) in [
+        ("DB_NAME=hidden", "hidden", "hidden2", SESSION),
+        ("PGUSER=hidden", "PGUSER", "PGUSR", SESSION),
+        ("DB_URL=postgres://web:hidden@db.example.com/shop", "web:", "wbe:", SESSION),
+        ("DB_URL=postgres://db.example.com/shop", "shop", "shop?sslmode=require", SESSION),
+        ("DB_URL=postgres://db.example.com/shop", "shop", "shop?application_name=web", None),
+        ("ConnectionStrings__Main=Server=db.example.com;Initial Catalog=shop", "=shop", "=shp", SESSION),
+        ("MIGRATE_DB=true", "true", "false", None),
+        ("ADMIN_USER=ann", "ann", "bob", None),
+        ("LOG=info", "info", "info\nHTTP_PROXY=http://hidden.example.com:3128", Some("proxy setting")),
+        ("https_proxy=http://hidden.example.com:3128", "hidden", "hidden2", Some("proxy setting")),
+        ("ADVERTISED_LISTENERS=PLAINTEXT://web:8080", "web", "localhost", Some("clients can reach")),
+        (origins, "//b.", "//c.", LOST_ENTRY),
+        (origins, "=", "=https://c.hidden.com,", None),
+        ("ALLOWED_HOSTS=web", "web", "*", None),
+        ("NO_PROXY=localhost,.svc", ",.svc", "", Some("proxy setting")),
+        ("NO_PROXY=localhost", "localhost", "*", Some("proxy setting")),
+        ("LOG=info", "info", "info\nHTTP_PROXY=\nREDIS_DB=0", None),
+        ("RABBITMQ_VHOST=hidden", "hidden", "hidden2", SESSION),
+        ("RESULTS=db+postgresql://web:hidden@db.example.com/shop", "web:", "wbe:", SESSION),
+    ] {
+        assert_review(&[("web.env", variable), ("compose.yaml", &compose)], old, new, reason);
+    }
+}
+
+#[test]
+fn options_in_flags_and_files_are_compared() {
+    let compose = format!(
+        "{WEB}    volumes: ['./app.yaml:/etc/app.yaml']\n    command: --config=/etc/app.yaml --db-name=shop --log=info\n    \
+         environment: [SEARCH_PATH=/etc]\n"
+    );
+    let settings = "database:\n  name: shop\ncors:\n  origins:\n    - https://a.example.com\ntitle: Shop\n";
+    for (old, new, reason) in [
+        ("=shop", "=shp", SESSION),
+        ("=shop", " shop", None),
+        ("=/etc/app.yaml", "=/etc/app.yml", Some("still reads /etc/app.yaml")),
+        ("=info", "=debug", None),
+    ] {
+        assert_review(&[("compose.yaml", &compose), ("app.yaml", settings)], old, new, reason);
+    }
+    for (old, new, reason) in [
+        (": shop", ": shp", SESSION),
+        (": shop", ": 'shop' # The main database", None),
+        ("//a.", "//b.", LOST_ENTRY),
+        ("title", "    - https://b.example.com\ntitle", None),
+    ] {
+        assert_review(&[("app.yaml", settings), ("compose.yaml", &compose)], old, new, reason);
+    }
+}
+
+#[test]
+fn the_name_of_a_file_and_all_its_sections_give_an_option_its_meaning() {
+    let json = "{\n  \"allowed_hosts\": [\n    \"old.example.com\"\n  ],\n  \"title\": \"Shop\"\n}\n";
+    for (name, text, old, reason) in [
+        ("database.yml", "production:\n  username: old\n", "old", SESSION),
+        ("app.yml", "database:\n  primary:\n    name: old\n", "old", SESSION),
+        ("app.toml", "[database]\nuser = 'old'\n", "old", SESSION),
+        ("app.json", json, "old", LOST_ENTRY),
+        ("app.json", json, "Shop", None),
+    ] {
+        let compose = format!("{WEB}    volumes: ['./{name}:/etc/{name}']\n");
+        assert_review(&[(name, text), ("compose.yaml", &compose)], old, "new", reason);
+    }
+}
+
+#[test]
+fn the_order_of_nginx_locations_counts_only_for_regular_expressions() {
+    let compose = "services:\n  edge:\n    image: nginx\n    ports: ['80:80']\n    \
+                   volumes: ['./site.conf:/etc/nginx/conf.d/default.conf']\n  tax:\n    image: shop/tax\n";
+    let proxied = "location ~ ^/api/ { proxy_pass http://tax:8080; }\n";
+    for (pattern, reason) in [("~ json$", Some("reordered locations")), ("/files/", None)] {
+        let files = format!("location {pattern} {{ root /srv; }}\n");
+        let [old, new] = [format!("{proxied}{files}"), format!("{files}{proxied}")];
+        let site = format!("server {{\nlisten 80;\n{old}}}\n");
+        assert_review(&[("site.conf", &site), ("compose.yaml", compose)], &old, &new, reason);
+    }
+}
