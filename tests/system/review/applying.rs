@@ -1,6 +1,7 @@
 //! Tests that `gameday review` finds the changes that do harm when they are applied to the old version.
 
 use super::{SHOP, edited, review, scratch};
+use crate::support::scratch::Scratch;
 
 const STORE: &str = "{ apiVersion: apps/v1, kind: StatefulSet, metadata: { name: files }, spec: {
     selector: { matchLabels: { app: files } },
@@ -116,4 +117,12 @@ fn another_metrics_server_for_an_autoscaler_is_not_an_application_setting() {
         )
     };
     assert_eq!(review(&scratch(), &scaled("prometheus"), &scaled("metrics"), "").1["verdict"], "inconclusive");
+}
+
+#[test]
+fn a_new_restart_policy_can_be_applied_to_the_old_containers() {
+    let compose = "services:\n  web: {image: shop/web, restart: 'no', ports: ['80:8080']}\n";
+    let scratch = Scratch::repository(&[("compose.yaml", compose)]);
+    scratch.replace("compose.yaml", "'no'", "always");
+    assert_eq!(scratch.json(0, "review --base main .")["verdict"], "no_regression");
 }

@@ -1,5 +1,6 @@
 //! Tests `gameday review`, assumptions files, and the export and import of Chaos Mesh experiments.
 
+mod added_backends;
 mod addresses;
 mod applying;
 mod changes;

@@ -384,6 +384,8 @@ fn without_side_effects(mut found: Vec<Difference>) -> Vec<Difference> {
     let is_condition = |own: &Difference| matches!(own.measure, Measure::Condition(_));
     let measured: Vec<Effect> = found.iter().filter(|own| !is_condition(own)).map(|own| own.effect).collect();
     found.retain(|own| !is_condition(own) || !measured.contains(&own.effect));
+    // The drills of the old backend already show what an added one gains.
+    found.retain(|own| own.effect != Effect::Better || own.drill.peer.is_none());
     found
 }
 

@@ -10,6 +10,7 @@ use language::text::{self, key};
 use models::traffic::Profile;
 use sim_core::{SimDuration, Time};
 
+use super::added_backends;
 use super::results::DrillName;
 use super::scope::Scope;
 use super::shared_conditions::Candidate;
@@ -37,6 +38,8 @@ pub(super) struct Drill {
     pub(super) subject: Option<Part>,
     /// Whether this drill targets a service that is unchanged itself, but calls a changed service.
     pub(super) is_of_caller: bool,
+    /// The service that gets the fault in a version that does not call `subject`. See [`added_backends`].
+    pub(super) peer: Option<Part>,
     start: SimDuration,
     delay: SimDuration,
     /// The zones that a zone loss drill takes down, as (region, zone index).
@@ -45,7 +48,15 @@ pub(super) struct Drill {
 
 impl Drill {
     pub(super) fn of_system(kind: Kind) -> Drill {
-        Drill { kind, subject: None, is_of_caller: false, start: START, delay: SimDuration::ZERO, zones: Vec::new() }
+        Drill {
+            kind,
+            subject: None,
+            is_of_caller: false,
+            peer: None,
+            start: START,
+            delay: SimDuration::ZERO,
+            zones: Vec::new(),
+        }
     }
 
     /// Lists the fault drills for the services in `scope`, most informative first. `surges` has the traffic surge to
@@ -68,6 +79,7 @@ impl Drill {
             let start = if sides.iter().any(|side| has_surplus(side, subject.name())) { SETTLED } else { START };
             Drill {
                 kind,
+                peer: added_backends::peer(subject.name(), sides).map(Part::Service),
                 subject: Some(subject),
                 is_of_caller,
                 start,
@@ -120,7 +132,7 @@ impl Drill {
     }
 
     pub(super) fn with_subject(&self, subject: Part) -> Drill {
-        Drill { subject: Some(subject), ..self.clone() }
+        Drill { subject: Some(subject), peer: None, ..self.clone() }
     }
 
     /// The update that corresponds to this drill, if it is the rollout of a service whose pod template changes.
@@ -130,7 +142,7 @@ impl Drill {
         let [old, new] = [old?, new?];
         let limit = |side: &Loaded| Some(side.scenario.services.get(name)?.memory.map(|own| own.limit.count()));
         let is_lower = limit(old)?.unwrap_or(u64::MAX) > limit(new)?.unwrap_or(u64::MAX);
-        let memory = is_lower.then(|| written(old, name, "memory").unwrap_or("None".to_owned()));
+        let memory = is_lower.then(|| written(old, name, &["memory"]).unwrap_or("None".to_owned()));
         let lacks_nodes = new.scenario.nodes.is_empty() && !old.scenario.nodes.is_empty();
         let tree = crate::guessed_values::tree(old);
         let section = |name: &str| Some(format!("{name}={}", tree.get(name).filter(|_| lacks_nodes)?.compact()));
@@ -142,7 +154,8 @@ impl Drill {
         let probes =
             Some(probes_of(old, name)).filter(|own| *own != probes_of(new, name) && probed(old) == probed(new));
         let old = OldPods { pod: pod_of(old, name), memory, probes, cluster };
-        (old.pod != pod_of(new, name) || old.probes.is_some()).then(|| self.with_kind(Kind::Update(Box::new(old))))
+        (old.pod != pod_of(new, name) || old.probes.is_some())
+            .then(|| Drill { peer: None, ..self.with_kind(Kind::Update(Box::new(old))) })
     }
 
     pub(super) fn name(&self) -> DrillName {
@@ -219,10 +232,16 @@ impl Drill {
             common.push(format!("regions={{\"main\": (zones: {ZONES})}}"));
         }
         let parts = if self.kind == Kind::Zone { self.zones.len() } else { 1 };
-        let subject = self.subject.as_ref().filter(|subject| subject.exists(scenario));
+        let is_unused = |subject: &Part| !added_backends::is_called(scenario, subject.name());
+        let peer = self.peer.as_ref().filter(|_| self.subject.as_ref().is_some_and(is_unused));
+        let subject = peer.or(self.subject.as_ref()).filter(|subject| subject.exists(scenario));
         if let (Kind::Update(old), Some(subject)) = (&self.kind, subject) {
             let path = format!("services.{}", key(subject.name()));
             common.push(format!("{path}.pod={}", old.pod));
+            // All versions of a service must share these fields. Other drills compare them.
+            common.push(format!("{path}.pod.stays_down={}", scenario.services[subject.name()].pod.stays_down));
+            let warm_up = written(loaded, subject.name(), &["pod", "warm_up"]);
+            common.push(format!("{path}.pod.warm_up={}", warm_up.as_deref().unwrap_or("None")));
             common.extend(old.probes.iter().map(|probes| format!("{path}.probes={probes}")));
             common.extend_from_slice(&old.cluster);
             common.extend(old.memory.iter().map(|memory| format!("{path}.memory={memory}")));
@@ -262,17 +281,17 @@ impl Drill {
     }
 }
 
-/// The `field` of the service `name`, as it is written.
-fn written(loaded: &Loaded, name: &str, field: &str) -> Option<String> {
-    crate::guessed_values::tree(loaded).at(&["services", name, field]).map(Item::compact)
+/// The field at `path` of the service `name`, as it is written.
+fn written(loaded: &Loaded, name: &str, path: &[&str]) -> Option<String> {
+    crate::guessed_values::tree(loaded).at(&["services", name])?.at(path).map(Item::compact)
 }
 
 fn pod_of(loaded: &Loaded, name: &str) -> String {
-    written(loaded, name, "pod").unwrap_or("()".to_owned())
+    written(loaded, name, &["pod"]).unwrap_or("()".to_owned())
 }
 
 fn probes_of(loaded: &Loaded, name: &str) -> String {
-    written(loaded, name, "probes").unwrap_or("()".to_owned())
+    written(loaded, name, &["probes"]).unwrap_or("()".to_owned())
 }
 
 pub(super) fn is_remote(scenario: &Scenario, component: &str) -> bool {

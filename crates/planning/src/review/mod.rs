@@ -6,6 +6,7 @@
 //!     ──▶ regression_attribution ──▶ trade_offs ──▶ sensitivity (guess_ranges) ──▶ verdict
 //! ```
 
+mod added_backends;
 #[doc(hidden)]
 pub mod audit;
 mod blind_spots;

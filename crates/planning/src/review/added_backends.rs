@@ -1,0 +1,50 @@
+//! Finds the counterpart of a service that a change adds to the backends of a load balancer.
+//!
+//! If `app2` joins `app1` behind nginx, the loss of `app2` is compared with the loss of `app1` in the old version.
+//! Compared with no fault at all, every added backend would be a regression.
+
+use language::layout::{Caller, each_call};
+use language::schema::{Scenario, Step, split_reference, walk};
+
+/// The old backend that shares all calls to the service `name`, if only the new version calls that service.
+pub(super) fn peer(name: &str, [old, new]: [&Scenario; 2]) -> Option<String> {
+    if is_called(old, name) {
+        return None;
+    }
+    let mut peers = Vec::new();
+    for (caller, service) in &new.services {
+        for (endpoint, steps) in &service.endpoints {
+            let old_steps = old.services.get(caller).and_then(|service| service.endpoints.get(endpoint));
+            let [before, after] = [old_steps.map_or(&[][..], Vec::as_slice), steps].map(calling_steps);
+            for (at, step) in after.iter().enumerate().filter(|(_, step)| callees(step).any(|own| own == name)) {
+                peers.push(before.get(at).filter(|_| before.len() == after.len()).and_then(|old| peer_in(old, step)));
+            }
+        }
+    }
+    peers.first()?.clone().filter(|first| peers.iter().all(|peer| peer.as_ref() == Some(first)))
+}
+
+/// Whether anything but a probe calls the service `name`.
+pub(super) fn is_called(scenario: &Scenario, name: &str) -> bool {
+    let mut is_called = false;
+    each_call(scenario, &mut |caller, to, _| {
+        is_called |= !matches!(caller, Caller::Probes) && split_reference(to).0 == name;
+    });
+    is_called
+}
+
+/// The first backend of the step `old`, if `new` balances its calls over all the old backends.
+fn peer_in(old: &Step, new: &Step) -> Option<String> {
+    let keeps_all = callees(old).all(|kept| callees(new).any(|own| own == kept));
+    callees(old).next().filter(|_| keeps_all && matches!(new, Step::Balance(_))).map(str::to_owned)
+}
+
+fn calling_steps(steps: &[Step]) -> Vec<Step> {
+    let mut found = Vec::new();
+    walk("", steps, &mut |_, step| found.extend((!step.calls().is_empty()).then(|| step.clone())));
+    found
+}
+
+fn callees(step: &Step) -> impl Iterator<Item = &str> {
+    step.calls().iter().map(|call| split_reference(&call.to).0)
+}
