@@ -6,6 +6,8 @@ const REVIEW: &str = "review --base main . --fail-on-inconclusive";
 const SESSION: Option<&str> = Some("accepts the connection options");
 const LOST_ENTRY: Option<&str> = Some("has lost");
 const WEB: &str = "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n";
+const EDGE: &str = "services:\n  edge:\n    image: nginx\n    ports: ['80:80']\n    \
+                    volumes: ['./site.conf:/etc/nginx/conf.d/default.conf']\n  tax:\n    image: shop/tax\n";
 
 /// Replaces `old` by `new` in the first of `files`, and expects a pass or else a change with this `reason`.
 #[track_caller]
@@ -88,13 +90,45 @@ fn the_name_of_a_file_and_all_its_sections_give_an_option_its_meaning() {
 
 #[test]
 fn the_order_of_nginx_locations_counts_only_for_regular_expressions() {
-    let compose = "services:\n  edge:\n    image: nginx\n    ports: ['80:80']\n    \
-                   volumes: ['./site.conf:/etc/nginx/conf.d/default.conf']\n  tax:\n    image: shop/tax\n";
     let proxied = "location ~ ^/api/ { proxy_pass http://tax:8080; }\n";
     for (pattern, reason) in [("~ json$", Some("reordered locations")), ("/files/", None)] {
         let files = format!("location {pattern} {{ root /srv; }}\n");
         let [old, new] = [format!("{proxied}{files}"), format!("{files}{proxied}")];
         let site = format!("server {{\nlisten 80;\n{old}}}\n");
-        assert_review(&[("site.conf", &site), ("compose.yaml", compose)], &old, &new, reason);
+        assert_review(&[("site.conf", &site), ("compose.yaml", EDGE)], &old, &new, reason);
     }
+}
+
+#[test]
+fn the_scheme_and_path_for_a_named_upstream_count() {
+    let site = "upstream app { server tax:8080; }\nserver {\nlisten 80;\nlocation /a/ { proxy_pass http://app; }\n}\n";
+    for new in ["https://app", "http://app/"] {
+        assert_review(&[("site.conf", site), ("compose.yaml", EDGE)], "http://app", new, Some("protocol and path"));
+    }
+}
+
+#[test]
+fn a_server_must_keep_listening_where_its_clients_connect() {
+    let moved = Some("tax still listens");
+    for (setting, old, new, reason) in [
+        ("command: serve --bind 0.0.0.0:8000", "0.0.0.0", "127.0.0.1", moved),
+        ("command: serve --bind 0.0.0.0:8000", "0.0.0.0", "[::]", None),
+        ("command: serve 0.0.0.0:8000", "0:8000", "0:8001", moved),
+        ("command: serve --host 0.0.0.0", " --host 0.0.0.0", "", moved),
+        ("command: serve", "serve\n", "serve --metrics-addr=:9090\n", None),
+        ("environment: ['ASPNETCORE_URLS=http://+:8000']", "+:8000", "+:8001", moved),
+        ("environment: [LOG=info]", "info", "info, PORT=8001", moved),
+        ("environment: [LOG=info]", "info", "info, PORT=8000, SMTP_PORT=25", None),
+    ] {
+        let compose =
+            format!("{WEB}    environment: ['TAX_URL=http://tax:8000']\n  tax:\n    image: shop/tax\n    {setting}\n");
+        assert_review(&[("compose.yaml", &compose)], old, new, reason);
+    }
+}
+
+#[test]
+fn the_default_port_of_a_known_store_can_be_omitted() {
+    let compose =
+        format!("{WEB}    environment: ['DB_DSN=Host=db;Port=5432;Database=shop']\n  db:\n    image: postgres:16\n");
+    assert_review(&[("compose.yaml", &compose)], "Port=5432;", "", None);
 }

@@ -1,6 +1,7 @@
 //! Recognises the options that decide whether a connection works by their names.
 
 use super::address_setting_names::Name;
+use crate::system::is_one_of;
 
 const ALLOWLISTS: &str = "ALLOWED_HOSTS ALLOWED_ORIGIN ALLOW_ORIGIN CORS_ORIGIN ORIGINS ORIGIN_WHITELIST \
     TRUSTED_DOMAINS TRUSTED_HOSTS";
@@ -13,6 +14,17 @@ const OF_STORE: &str = "AUTH_SOURCE CATALOG DATABASE DB ENCRYPT NAME REPLICA_SET
     SASL_MECHANISM SCHEMA SECURITY_PROTOCOL SSL SSL_ENABLED SSL_MODE TLS TLS_ENABLED UID USER USERNAME USER_ID VHOST";
 /// The endings of names that select nothing on the server, or that are compared as addresses.
 const LABELS: &str = "APP_NAME APPLICATION_NAME CACHE_NAME CLIENT_NAME CONTAINER_NAME HOST_NAME POOL_NAME";
+/// The endings of the settings for where a server listens.
+const LISTENING: &str = "ADDR ADDRESS ADDRESSES B BIND HOST LISTEN P PORT PORTS URLS";
+/// The words that can precede such an ending without naming another server.
+const OWN_SERVER: &str =
+    "APP ASPNETCORE BIND DSERVER FLASK GRPC GUNICORN HTTP HTTPS LISTEN QUARKUS RUN SERVER UVICORN WEB";
+
+/// Whether the setting `name` says where the main server of `workload` listens, as `SERVER_PORT` does.
+pub(crate) fn names_own_address(name: &str, workload: &str) -> bool {
+    let is_own = |word: &String| is_one_of(word, OWN_SERVER) || Name::new(workload).words.contains(word);
+    Name::new(name).words.split_last().is_some_and(|(last, rest)| is_one_of(last, LISTENING) && rest.iter().all(is_own))
+}
 
 /// A kind of option that can break a connection without changing its address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

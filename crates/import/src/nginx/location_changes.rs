@@ -1,18 +1,56 @@
-//! Compares the order of the `location` blocks with regular expressions, of which nginx uses the first that matches.
+//! Finds the changes to `location` blocks that the simulation does not show, because its requests have no URI.
 //!
-//! Source: nginx 1.31, `ngx_http_core_find_location`.
+//! Source: nginx 1.31, `ngx_http_core_find_location` and `ngx_http_proxy_pass`.
+
+use std::collections::BTreeMap;
 
 use super::locations::pattern;
+use super::proxy_pass::{authority, pass};
 use super::syntax::parse;
 use crate::proxy::directive::Directive;
 use crate::value_origin::Location;
 
-/// Whether two such blocks of the file `old` have changed places in `new`. False for any other kind of file.
-pub(crate) fn reorders_locations(old: &str, new: &str) -> bool {
-    if old == new {
-        return false;
+/// What must be true for the second of two `versions` of the file at `path` to work. Empty if it is not nginx's.
+pub(crate) fn location_conditions(path: &str, versions: [&str; 2]) -> Vec<String> {
+    let files = versions.map(|text| Directive::implied("", parse(text, &Location::default()).unwrap_or_default()));
+    let mut found = Vec::new();
+    if is_reordered(files.each_ref().map(expressions)) {
+        found.push(format!("no request matches two of the reordered locations in {path}"));
     }
-    let [old, new] = [old, new].map(expressions);
+    let [old, new] = files.each_ref().map(passes);
+    let count = |all: &[String], form: &String| all.iter().filter(|own| *own == form).count();
+    let exceeds = |some: &[String], others: &[String]| some.iter().any(|form| count(some, form) > count(others, form));
+    if old.iter().any(|(location, old)| new.get(location).is_some_and(|new| exceeds(old, new) && exceeds(new, old))) {
+        found.push(format!("the upstream servers accept the new protocol and path in {path}"));
+    }
+    found
+}
+
+/// All directives of a file, with the file itself.
+fn directives(file: &Directive) -> Vec<&Directive> {
+    let mut found = vec![file];
+    let mut next = 0;
+    while let Some(&directive) = found.get(next) {
+        found.extend(directive.inner());
+        next += 1;
+    }
+    found
+}
+
+/// How the locations with each pattern pass on a request: the protocol and the path.
+fn passes(file: &Directive) -> BTreeMap<(&str, &str), Vec<String>> {
+    let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for location in directives(file).into_iter().filter(|directive| directive.name() == "location") {
+        let Some((directive, family)) = pass(location) else { continue };
+        let (scheme, rest) = directive.first().split_once("://").unwrap_or((family, directive.first()));
+        let path = rest.split_once(authority(rest)).map_or("", |(_, path)| path);
+        found.entry(pattern(location)).or_default().push(format!("{scheme} {path}"));
+    }
+    found
+}
+
+/// Whether two regular expressions have changed places. nginx uses the first one that matches.
+fn is_reordered([old, new]: [Vec<Vec<String>>; 2]) -> bool {
     let differs = |before: &Vec<String>, after: &Vec<String>| {
         before.iter().filter(|own| after.contains(own)).ne(after.iter().filter(|own| before.contains(own)))
     };
@@ -22,18 +60,10 @@ pub(crate) fn reorders_locations(old: &str, new: &str) -> bool {
 }
 
 /// The regular expressions of the locations in each block of a file, in order.
-fn expressions(text: &str) -> Vec<Vec<String>> {
-    let file = Directive::implied("", parse(text, &Location::default()).unwrap_or_default());
-    let mut found = Vec::new();
-    let mut blocks = vec![&file];
-    while let Some(block) = blocks.pop() {
-        if block.name() == "server" || block.all("location").next().is_some() {
-            found.push(Vec::from_iter(block.inner().iter().filter_map(expression).map(str::to_owned)));
-        }
-        blocks.extend(block.inner());
-    }
-    found.retain(|expressions| expressions.len() > 1);
-    found
+fn expressions(file: &Directive) -> Vec<Vec<String>> {
+    let has_locations = |block: &&Directive| block.name() == "server" || block.all("location").next().is_some();
+    let of_block = |block: &Directive| Vec::from_iter(block.inner().iter().filter_map(expression).map(str::to_owned));
+    directives(file).into_iter().filter(has_locations).map(of_block).filter(|all| all.len() > 1).collect()
 }
 
 /// The regular expression of a location. An `include` can hold such locations, so its path stands for them.

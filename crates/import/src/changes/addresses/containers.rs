@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::options::Options;
 use super::settings::file;
 use crate::nginx;
-use crate::system::{MountedFile, Program, Role, System, Workload};
+use crate::system::{MountedFile, Program, System, Workload};
 
 /// What must be true for the workload `old` to work as `new`. Each is given with its system.
 pub(super) fn conditions(old: (&System, &Workload), new: (&System, &Workload)) -> BTreeSet<String> {
     let ((old_system, old), (new_system, new)) = (old, new);
     let name = &old.name;
     let mut found = BTreeSet::new();
-    for (index, before) in old.process.containers.iter().enumerate().filter(|_| old.role() != Role::Telemetry) {
+    for (index, before) in old.process.containers.iter().enumerate() {
         let same_name = new.process.containers.iter().find(|program| program.name == before.name);
         let Some(after) = same_name.or(new.process.main().filter(|_| index == 0)) else { continue };
         found.extend(Options::of(old_system, before).conditions(&Options::of(new_system, after), name));
@@ -21,8 +21,8 @@ pub(super) fn conditions(old: (&System, &Workload), new: (&System, &Workload)) -
             if later_reference(before, after, mounted) < reference(before, mounted) {
                 found.insert(format!("{name} still reads {path}, or does not need it"));
             }
-            if file(before, path).zip(file(after, path)).is_some_and(|(old, new)| nginx::reorders_locations(old, new)) {
-                found.insert(format!("no request matches two of the reordered locations in {path}"));
+            if let Some((old, new)) = file(before, path).zip(file(after, path)).filter(|(old, new)| old != new) {
+                found.extend(nginx::location_conditions(path, [old, new]));
             }
         }
     }

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::listeners::Listeners;
 use super::settings::{self, Address, Setting};
 use super::{NewNames, containers};
 use crate::System;
 use crate::listen_address_mismatches::{default_ports, known_ports};
-use crate::system::{Service, Workload};
+use crate::system::{Role, Service, Workload};
 
 /// How an address differs from its predecessor, from the smallest difference to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,8 +45,24 @@ impl<'a> Version<'a> {
 
     /// What must be true for the workload `old` to work with the options that it has in this version.
     pub(super) fn option_conditions(&self, old: &'a Workload) -> BTreeSet<String> {
-        let new = self.system.workload(self.name(&old.name));
-        new.map(|new| containers::conditions((self.old_system, old), (self.system, new))).unwrap_or_default()
+        let new = self.system.workload(self.name(&old.name)).filter(|_| old.role() != Role::Telemetry);
+        let Some(new) = new else { return BTreeSet::new() };
+        let mut conditions = containers::conditions((self.old_system, old), (self.system, new));
+        let [before, after] = [old, new].map(Listeners::of);
+        if before != after {
+            conditions.extend(before.condition(&after, &self.needed_ports(new), &old.name));
+        }
+        conditions
+    }
+
+    /// The container ports of `workload` that it declares, or to which a Service or a caller connects.
+    fn needed_ports(&self, workload: &Workload) -> BTreeSet<u16> {
+        let declared = workload.process.containers.iter().flat_map(|program| &program.ports).map(|port| port.number);
+        let mappings = self.system.services_of(&workload.name).flat_map(|service| &service.ports);
+        let targets = mappings.filter_map(|mapping| workload.ports.resolve(&mapping.target_port));
+        let calls = self.settings.values().flatten().filter(|address| address.callees.contains(&workload.name));
+        let direct = calls.filter(|address| !address.service.is_some_and(translates_ports));
+        declared.chain(targets).chain(direct.filter_map(|address| address.port)).collect()
     }
 
     /// What must be true for the caller to work, if `setting` has lost some of its `old` addresses or gained others.

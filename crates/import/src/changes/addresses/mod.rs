@@ -5,10 +5,12 @@
 //! change is found by reverting changes, so it does not matter how the setting is written.
 
 mod containers;
+mod listeners;
 mod matching;
 mod options;
 mod settings;
 mod sidecars;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 

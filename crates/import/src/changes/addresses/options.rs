@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::settings::{file, revealed, variable};
-use crate::calls::{ConnectionOption, hosts_in, is_configuration, lines_by_path};
+use super::settings::revealed;
+use super::values;
+use crate::calls::{ConnectionOption, hosts_in};
 use crate::system::{Program, System};
-use crate::yaml::shown_key;
 
 /// The characters around the entries of a list.
 const SEPARATORS: &str = ",;| \n\"'[]{}";
@@ -28,38 +28,10 @@ pub(super) struct Options(BTreeMap<Key, BTreeSet<String>>);
 impl Options {
     pub(super) fn of(system: &System, program: &Program) -> Options {
         let mut options = Options(BTreeMap::new());
-        for name in program.all_variables().map(|variable| variable.name.as_str()) {
-            options.read(system, name, name, variable(program, name).unwrap_or_default());
-        }
-        let mut words = program.arguments().flat_map(|argument| argument.value.split_whitespace()).peekable();
-        while let Some(word) = words.find(|word| word.starts_with('-')) {
-            let next = words.peek().copied().filter(|next| !next.starts_with('-'));
-            let (flag, value) = word.split_once('=').unwrap_or((word, next.unwrap_or("true")));
-            // A short flag can have a secret attached, as in `-pPASSWORD`.
-            let is_long = flag.starts_with("--") || flag.starts_with("-D");
-            options.read(system, if is_long { flag } else { "args" }, flag, value);
-        }
-        for path in program.files.iter().map(|file| &file.path).filter(|path| is_configuration(path)) {
-            options.read_file(system, path.rsplit('/').next().unwrap_or(path), file(program, path).unwrap_or_default());
+        for value in values::of(program) {
+            options.read(system, value.place, &format!("{} {}", value.file, value.name), value.text);
         }
         options
-    }
-
-    fn read_file(&mut self, system: &System, name: &str, text: &str) {
-        // The key of the JSON or TOML list that is open.
-        let mut list = "";
-        for (sections, line) in lines_by_path(text) {
-            let (key, value) = key_and_value(line);
-            let is_header = key.is_empty() && value.starts_with('[');
-            if !is_header {
-                self.read(system, name, &format!("{name} {sections} {list} {key}"), value);
-            }
-            if value.contains(']') {
-                list = "";
-            } else if value.starts_with('[') {
-                list = key;
-            }
-        }
     }
 
     /// Reads a setting, and the options inside its value.
@@ -78,7 +50,7 @@ impl Options {
             let entries = value.split(|letter| SEPARATORS.contains(letter)).filter(|own| !kind.is_default(&name, own));
             for entry in entries {
                 let host = hosts_in("HOST", entry).first().map_or(entry, |(_, host)| host);
-                let key = Key { kind, place: shown_key(place).to_owned(), name: name.clone() };
+                let key = Key { kind, place: place.to_owned(), name: name.clone() };
                 self.0.entry(key).or_default().insert(entry.replace(host, revealed(system, host)));
             }
         }
@@ -101,15 +73,6 @@ impl Options {
         };
         self.0.keys().chain(new.0.keys()).filter_map(condition).collect()
     }
-}
-
-/// Splits a line of YAML, JSON, TOML or INI. An item of a list has an empty key.
-fn key_and_value(line: &str) -> (&str, &str) {
-    let line = line.split_once(" #").map_or(line, |(code, _)| code).trim_start_matches("- ");
-    let is_separator = |(at, sign): &(usize, &str)| {
-        *sign == "=" || line[..*at].ends_with('"') || line[at + 1..].chars().next().is_none_or(char::is_whitespace)
-    };
-    line.match_indices([':', '=']).find(is_separator).map_or(("", line), |(at, _)| (&line[..at], line[at + 1..].trim()))
 }
 
 /// The user and the `key=value` pairs of a URL, a connection string or a list of flags.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::sidecars;
 use crate::calls::lines_by_section;
+use crate::listen_address_mismatches::default_ports;
 use crate::system::{Program, Role, Secret, Service, System, Workload, WrittenAddress, default_port};
 
 const AMQPS_PORT: u16 = 5671;
@@ -71,10 +72,11 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     // A final slash makes nginx's `proxy_pass` replace the prefix of each request's path.
     let path = if is_route { &written.path } else { written.path.trim_end_matches('/') };
     let stated_port = written.port.or_else(|| programs().find_map(|program| separate_port(program, written)));
+    let stock_port = || default_ports(system.workload(callees.first()?)?)?.first().copied();
     Address {
         scheme,
         host: shortened(revealed(system, &written.host), namespace),
-        port: stated_port.or_else(|| usual_port(scheme, &written.key)),
+        port: stated_port.or_else(|| usual_port(scheme, &written.key)).or_else(stock_port),
         is_bare_host: scheme.is_empty() && written.port.is_none(),
         lacks_listener: false,
         is_dispensable: false,
