@@ -115,6 +115,12 @@ fn a_server_must_keep_listening_where_its_clients_connect() {
         ("command: serve --bind 0.0.0.0:8000", "0.0.0.0", "[::]", None),
         ("command: serve 0.0.0.0:8000", "0:8000", "0:8001", moved),
         ("command: serve --host 0.0.0.0", " --host 0.0.0.0", "", moved),
+        ("command: serve 0:8000", "0:8000", "0:8001", moved),
+        ("command: serve --host 0.0.0.0 --port 8000", "host 0.0.0.0 --port ", "bind 0.0.0.0:", None),
+        ("command: serve --port=8000\n    environment: [PORT=8000]", "port=8000", "port=8001", moved),
+        ("expose: [8000]", "[8000]", "[8001]\n    environment: [PORT=8001]", moved),
+        ("environment: [LOG=info]", "info", "info, 'HOST=::1'", moved),
+        ("environment: [LOG=info]", "info", "info, GRPC_PORT=50051", None),
         ("command: serve", "serve\n", "serve --metrics-addr=:9090\n", None),
         ("environment: ['ASPNETCORE_URLS=http://+:8000']", "+:8000", "+:8001", moved),
         ("environment: [LOG=info]", "info", "info, PORT=8001", moved),
@@ -124,6 +130,32 @@ fn a_server_must_keep_listening_where_its_clients_connect() {
             format!("{WEB}    environment: ['TAX_URL=http://tax:8000']\n  tax:\n    image: shop/tax\n    {setting}\n");
         assert_review(&[("compose.yaml", &compose)], old, new, reason);
     }
+}
+
+#[test]
+fn a_server_can_move_together_with_its_caller() {
+    let ends = |port: u16| format!("tax:{port}']\n  tax:\n    image: shop/tax\n    command: serve --bind=:{port}\n");
+    let compose = format!("{WEB}    environment: ['TAX_URL=http://{}", ends(8000));
+    assert_review(&[("compose.yaml", &compose)], &ends(8000), &ends(8001), None);
+}
+
+#[test]
+fn leaving_the_network_of_a_shared_address_needs_confirmation() {
+    let compose = format!(
+        "{WEB}    env_file: app.env\n    networks: [front, back]\n  admin:\n    image: shop/admin\n    \
+         env_file: app.env\n    networks: [back]\n  db: {{image: postgres, networks: [back]}}\n\
+         networks: {{front: {{}}, back: {{}}}}\n"
+    );
+    let files = [("compose.yaml", &*compose), ("app.env", "DB_URL=postgres://db/shop\n")];
+    assert_review(&files, "[front, back]", "[front]", Some("no longer shares a network"));
+    assert_review(&files, "[front, back]", "[back]", None);
+}
+
+#[test]
+fn a_file_that_no_setting_names_must_keep_its_path() {
+    let compose = format!("{WEB}    volumes: ['./app.toml:/etc/app.toml']\n");
+    let files = [("compose.yaml", &*compose), ("app.toml", "title = 'Shop'\n")];
+    assert_review(&files, "/etc/app.toml", "/etc/app.toml.new", Some("still reads /etc/app.toml"));
 }
 
 #[test]

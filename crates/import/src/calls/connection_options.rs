@@ -1,7 +1,7 @@
 //! Recognises the options that decide whether a connection works by their names.
 
 use super::address_setting_names::Name;
-use crate::system::is_one_of;
+use crate::system::{Engine, Workload, is_one_of};
 
 const ALLOWLISTS: &str = "ALLOWED_HOSTS ALLOWED_ORIGIN ALLOW_ORIGIN CORS_ORIGIN ORIGINS ORIGIN_WHITELIST \
     TRUSTED_DOMAINS TRUSTED_HOSTS";
@@ -15,15 +15,32 @@ const OF_STORE: &str = "AUTH_SOURCE CATALOG DATABASE DB ENCRYPT NAME REPLICA_SET
 /// The endings of names that select nothing on the server, or that are compared as addresses.
 const LABELS: &str = "APP_NAME APPLICATION_NAME CACHE_NAME CLIENT_NAME CONTAINER_NAME HOST_NAME POOL_NAME";
 /// The endings of the settings for where a server listens.
-const LISTENING: &str = "ADDR ADDRESS ADDRESSES B BIND HOST LISTEN P PORT PORTS URLS";
+const LISTENING: &str = "ADDR ADDRESS ADDRESSES B BIND HOST HOSTNAME LISTEN P PORT PORTS URLS";
 /// The words that can precede such an ending without naming another server.
 const OWN_SERVER: &str =
     "APP ASPNETCORE BIND DSERVER FLASK GRPC GUNICORN HTTP HTTPS LISTEN QUARKUS RUN SERVER UVICORN WEB";
 
-/// Whether the setting `name` says where the main server of `workload` listens, as `SERVER_PORT` does.
-pub(crate) fn names_own_address(name: &str, workload: &str) -> bool {
-    let is_own = |word: &String| is_one_of(word, OWN_SERVER) || Name::new(workload).words.contains(word);
-    Name::new(name).words.split_last().is_some_and(|(last, rest)| is_one_of(last, LISTENING) && rest.iter().all(is_own))
+/// The server whose own address a setting gives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Listening {
+    /// The main server, as in `SERVER_PORT`.
+    Main,
+    /// A server that often runs beside the main one, as in `GRPC_PORT`.
+    Additional,
+}
+
+impl Listening {
+    pub(crate) fn of(name: &str, workload: &Workload) -> Option<Listening> {
+        // Clients read `PGPORT` too.
+        if name == "PGPORT" {
+            return (workload.application.store.as_ref()?.engine == Engine::PostgreSql).then_some(Listening::Main);
+        }
+        let name = Name::new(name);
+        let (last, rest) = name.words.split_last()?;
+        let is_own = |word: &String| is_one_of(word, OWN_SERVER) || Name::new(&workload.name).words.contains(word);
+        let server = if name.has("GRPC HTTPS") { Listening::Additional } else { Listening::Main };
+        (is_one_of(last, LISTENING) && rest.iter().all(is_own)).then_some(server)
+    }
 }
 
 /// A kind of option that can break a connection without changing its address.

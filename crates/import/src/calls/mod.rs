@@ -29,7 +29,7 @@ use std::rc::Rc;
 
 use self::address_resolution::{Callee, Link, Node};
 pub(crate) use self::addresses::{called_local_port, lines_by_path, lines_by_section};
-pub(crate) use self::connection_options::{ConnectionOption, names_own_address};
+pub(crate) use self::connection_options::{ConnectionOption, Listening};
 pub(crate) use self::dependency_evidence::is_configuration;
 use self::dependency_evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};

@@ -1,6 +1,6 @@
 //! Finds the changes to `location` blocks that the simulation does not show, because its requests have no URI.
 //!
-//! Source: nginx 1.31, `ngx_http_core_find_location` and `ngx_http_proxy_pass`.
+//! Source: nginx's `ngx_http_core_find_location` and `ngx_http_proxy_create_request`.
 
 use std::collections::BTreeMap;
 
@@ -37,14 +37,16 @@ fn directives(file: &Directive) -> Vec<&Directive> {
     found
 }
 
-/// How the locations with each pattern pass on a request: the protocol and the path.
+/// The protocols and paths with which requests are passed on, both by location and by upstream. Either can be renamed.
 fn passes(file: &Directive) -> BTreeMap<(&str, &str), Vec<String>> {
     let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for location in directives(file).into_iter().filter(|directive| directive.name() == "location") {
         let Some((directive, family)) = pass(location) else { continue };
         let (scheme, rest) = directive.first().split_once("://").unwrap_or((family, directive.first()));
         let path = rest.split_once(authority(rest)).map_or("", |(_, path)| path);
-        found.entry(pattern(location)).or_default().push(format!("{scheme} {path}"));
+        let form = format!("{scheme} {path}");
+        found.entry(("location", pattern(location).1)).or_default().push(form.clone());
+        found.entry(("upstream", authority(rest))).or_default().push(form);
     }
     found
 }

@@ -127,6 +127,9 @@ pub struct System {
     /// The host names from `.env` files, by the names that replace them. Only a comparison of versions may use them.
     #[serde(skip)]
     pub(crate) private_hosts: BTreeMap<String, crate::system::Secret>,
+    /// Whether each Compose service shares a network with each service that it names or calls.
+    #[serde(skip)]
+    pub(crate) shares_network: BTreeMap<String, BTreeMap<String, bool>>,
 }
 
 /// A note to the user about the imported files.

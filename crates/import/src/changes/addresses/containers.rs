@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::options::Options;
 use super::settings::file;
+use crate::calls::is_configuration;
 use crate::nginx;
 use crate::system::{MountedFile, Program, System, Workload};
 
@@ -18,7 +19,10 @@ pub(super) fn conditions(old: (&System, &Workload), new: (&System, &Workload)) -
         found.extend(Options::of(old_system, before).conditions(&Options::of(new_system, after), name));
         for mounted in &before.files {
             let path = &mounted.path;
-            if later_reference(before, after, mounted) < reference(before, mounted) {
+            let later = later_reference(before, after, mounted);
+            // A program can find a file by its path alone, as nginx does in conf.d.
+            let is_gone = is_configuration(path) && file(after, path).is_none() && later <= Some(Reference::Folder);
+            if is_gone || later < reference(before, mounted) {
                 found.insert(format!("{name} still reads {path}, or does not need it"));
             }
             if let Some((old, new)) = file(before, path).zip(file(after, path)).filter(|(old, new)| old != new) {

@@ -49,20 +49,27 @@ impl<'a> Version<'a> {
         let Some(new) = new else { return BTreeSet::new() };
         let mut conditions = containers::conditions((self.old_system, old), (self.system, new));
         let [before, after] = [old, new].map(Listeners::of);
-        if before != after {
-            conditions.extend(before.condition(&after, &self.needed_ports(new), &old.name));
+        let declared = new.process.containers.iter().flat_map(|program| &program.ports).map(|port| port.number);
+        if before != after && before.may_refuse(&after, &self.called_ports(new), &declared.collect()) {
+            conditions.insert(format!("{} still listens on the address and port that its clients use", old.name));
+        }
+        for (callee, was_shared) in self.old_system.shares_network.get(&old.name).into_iter().flatten() {
+            let is_shared = self.system.shares_network.get(&new.name).and_then(|all| all.get(self.name(callee)));
+            if *was_shared && is_shared == Some(&false) {
+                conditions
+                    .insert(format!("{} does not need {callee}, with which it no longer shares a network", old.name));
+            }
         }
         conditions
     }
 
-    /// The container ports of `workload` that it declares, or to which a Service or a caller connects.
-    fn needed_ports(&self, workload: &Workload) -> BTreeSet<u16> {
-        let declared = workload.process.containers.iter().flat_map(|program| &program.ports).map(|port| port.number);
+    /// The container ports of `workload` to which a Service or a caller connects.
+    fn called_ports(&self, workload: &Workload) -> BTreeSet<u16> {
         let mappings = self.system.services_of(&workload.name).flat_map(|service| &service.ports);
         let targets = mappings.filter_map(|mapping| workload.ports.resolve(&mapping.target_port));
         let calls = self.settings.values().flatten().filter(|address| address.callees.contains(&workload.name));
         let direct = calls.filter(|address| !address.service.is_some_and(translates_ports));
-        declared.chain(targets).chain(direct.filter_map(|address| address.port)).collect()
+        targets.chain(direct.filter_map(|address| address.port)).collect()
     }
 
     /// What must be true for the caller to work, if `setting` has lost some of its `old` addresses or gained others.
@@ -183,7 +190,8 @@ fn listener(system: &System, address: &Address<'_>, port: u16) -> Option<u16> {
     if !translates_ports(service) {
         let mut declared = callee.process.containers.iter().flat_map(|program| &program.ports);
         let is_default = known_ports(callee, port).is_some_and(|ports| ports.contains(&port));
-        return (is_default || declared.any(|declared| declared.number == port)).then_some(port);
+        let is_declared = declared.any(|declared| declared.number == port);
+        return (is_default || is_declared || Listeners::of(callee).has(port)).then_some(port);
     }
     let mapping = service.ports.iter().find(|mapping| mapping.port.parse() == Ok(port))?;
     callee.ports.resolve(&mapping.target_port)

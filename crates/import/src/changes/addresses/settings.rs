@@ -72,7 +72,9 @@ fn resolve<'a>(system: &'a System, caller: &'a Workload, written: &'a WrittenAdd
     // A final slash makes nginx's `proxy_pass` replace the prefix of each request's path.
     let path = if is_route { &written.path } else { written.path.trim_end_matches('/') };
     let stated_port = written.port.or_else(|| programs().find_map(|program| separate_port(program, written)));
-    let stock_port = || default_ports(system.workload(callees.first()?)?)?.first().copied();
+    // A driver has a default port, but a program can require a variable such as `DB_PORT`.
+    let store = callees.first().filter(|_| written.key != written.setting);
+    let stock_port = || default_ports(system.workload(store?)?)?.first().copied();
     Address {
         scheme,
         host: shortened(revealed(system, &written.host), namespace),
