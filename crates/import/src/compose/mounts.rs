@@ -34,10 +34,7 @@ pub(super) fn files(
 ) -> Vec<MountedFile> {
     let mut found = Mounts::from_image(dockerfile, files);
     for volume in service.key("volumes").items().unwrap_or_default() {
-        // An absolute path is usually outside the project, on the Docker host. Skip it unless it starts with the same
-        // two folders as the Compose file's path.
-        let is_local =
-            |source: &&str| !source.starts_with('/') || volume.location.file().starts_with(first_folders(source));
+        let is_local = |source: &&str| is_in_project(source, volume.location.file());
         let source = volume.key("source").peek().filter(|_| volume.key("type").peek() == Some("bind")).filter(is_local);
         if let (Some(source), Some(target)) = (source, volume.key("target").peek()) {
             found.mount(source, target.trim_end_matches('/'));
@@ -57,7 +54,26 @@ pub(super) fn files(
     found.all
 }
 
-/// The first two folders of an absolute path.
-fn first_folders(path: &str) -> &str {
-    path.match_indices('/').nth(2).map_or(path, |(at, _)| &path[..=at])
+/// Whether the `source` of a bind mount belongs to the project of the Compose `file`, and not to the Docker host.
+///
+/// An absolute path must be in the file's folder, or start with the same two folders.
+fn is_in_project(source: &str, file: &str) -> bool {
+    let Some(source) = source.strip_prefix('/') else { return true };
+    let Some((folder, _)) = file.strip_prefix('/').and_then(|file| file.rsplit_once('/')) else { return false };
+    let mut folders = source.split('/');
+    folder.split('/').take(2).all(|name| folders.next() == Some(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_in_project;
+
+    #[test]
+    fn the_folders_of_the_docker_host_are_not_in_the_project() {
+        let sources = ["/", "/srv", "/srv/sh", "/etc/app.conf", "/srv/shop", "/srv/shop/app.conf", "app.conf"];
+        let found = sources.map(|source| is_in_project(source, "/srv/shop/deploy/compose.yaml"));
+        assert_eq!(found, [false, false, false, false, true, true, true]);
+        assert!(is_in_project("/shop/app.conf", "/shop/compose.yaml"));
+        assert!(!is_in_project("/shop/app.conf", "shop/compose.yaml"));
+    }
 }
