@@ -61,10 +61,10 @@ fn assemble(chart: &Chart, copy: &PrivateFolder, to: &Path, request: &Request, d
         match own.folder.as_deref().filter(|_| depth < MAX_DEPTH) {
             Some(folder) => assemble(&Chart::read(folder, disk), copy, &to, request, depth + 1)?,
             // Several aliases can name one chart.
-            None if copy.path().join(&to).exists() => {}
+            None if copy.join(&to)?.exists() => {}
             None if request.download => {
                 let (name, repository, version) = (own.name.clone(), own.repository.clone(), own.version.clone());
-                RemoteChart { name, repository, version }.download(&copy.path().join(charts), request)?;
+                RemoteChart { name, repository, version }.download(&copy.join(charts)?, request)?;
             }
             None => {
                 _ = copy.write(to.join(CHART), format!("apiVersion: v2\nname: {:?}\nversion: 0.0.0\n", own.name))?
@@ -187,7 +187,7 @@ fn render_as_given(folder: &Path, release: &Release, request: &Request) -> Resul
     if has_local || !remote.is_empty() || is_edited || request.download {
         let copy = copy.insert(PrivateFolder::create(disk)?);
         assemble(&chart, copy, Path::new("chart"), request, 0)?;
-        path = copy.path().join("chart");
+        path = copy.join("chart")?;
         files.extend(disk.tree(&path)?);
     }
     let option = schema_option(&helm, &files, &import_command, request)?;

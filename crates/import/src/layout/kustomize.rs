@@ -16,7 +16,7 @@ use super::file_discovery::Found;
 use super::paths::{Stage, file_name, identity, is_within, join, parent, quoted, real, repository_of, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::{Rendered, SourceMap};
-use super::temporary_folder::{CopyError, PrivateFolder};
+use super::temporary_folder::{CopyError, PrivateFolder, mirrored};
 use super::{Disk, Request, Unfollowed};
 use crate::format::KUSTOMIZATIONS;
 use crate::yaml::{self, Node, write};
@@ -124,7 +124,7 @@ impl Closure {
     ) -> Result<(PrivateFolder, PathBuf), KustomizeError> {
         let copy = PrivateFolder::create(disk)?;
         let here = real(Path::new("."));
-        let inner = |path: &Path| PathBuf::from_iter(join(&here, path).components().skip(1));
+        let inner = |path: &Path| mirrored(&join(&here, path));
         for file in self.files() {
             copy.write(inner(file), disk.bytes(file).map_err(|error| error.at(file))?)?;
         }
@@ -140,7 +140,7 @@ impl Closure {
             }
             copy.write(inner(&file), write::flow(&root))?;
         }
-        let path = copy.path().join(inner(folder));
+        let path = copy.join(inner(folder))?;
         Ok((copy, path))
     }
 

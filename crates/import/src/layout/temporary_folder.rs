@@ -1,6 +1,6 @@
 //! Private temporary folders, which can also be removed when the process is interrupted.
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tempfile::TempDir;
@@ -15,6 +15,8 @@ pub(super) enum CopyError {
     CreateFolder { place: PathBuf, kind: std::io::ErrorKind },
     #[error("cannot write {}: {error}", shown(.path))]
     Write { path: PathBuf, error: std::io::Error },
+    #[error("cannot copy to {}, which is outside the temporary folder", shown(.name))]
+    Outside { name: PathBuf },
 }
 
 static EXISTING: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
@@ -33,9 +35,19 @@ impl PrivateFolder {
         PrivateFolder::create_in(&place).map_err(|error| CopyError::CreateFolder { place, kind: error.kind() })
     }
 
+    /// The whole path of `name` in this folder. A name with a drive, a root or `..` is refused.
+    pub(super) fn join(&self, name: impl AsRef<Path>) -> Result<PathBuf, CopyError> {
+        let name = name.as_ref();
+        if !name.components().all(|component| matches!(component, Component::Normal(_) | Component::CurDir)) {
+            return Err(CopyError::Outside { name: name.to_owned() });
+        }
+
+        Ok(self.path().join(name))
+    }
+
     /// Writes the file at the relative path `name`, and returns its whole path.
     pub(super) fn write(&self, name: impl AsRef<Path>, bytes: impl AsRef<[u8]>) -> Result<PathBuf, CopyError> {
-        let path = self.path().join(name);
+        let path = self.join(name)?;
         match std::fs::create_dir_all(parent(&path)).and_then(|()| std::fs::write(&path, bytes)) {
             Ok(()) => Ok(path),
             Err(error) => Err(CopyError::Write { path, error }),
@@ -52,6 +64,7 @@ impl PrivateFolder {
         Ok(PrivateFolder(folder))
     }
 
+    /// The folder itself. For a path in it, use [`join`](PrivateFolder::join).
     pub(super) fn path(&self) -> &Path {
         self.0.path()
     }
@@ -63,10 +76,56 @@ impl Drop for PrivateFolder {
     }
 }
 
+/// The relative path at which a private folder mirrors the absolute `path`. It has no drive, root or `..`.
+pub(super) fn mirrored(path: &Path) -> PathBuf {
+    let mut inner = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::Normal(name) => inner.push(name),
+            Component::ParentDir => _ = inner.pop(),
+            Component::Prefix(_) | Component::RootDir | Component::CurDir => {}
+        }
+    }
+    inner
+}
+
 /// Removes the temporary folders of all imports in progress. Call it before the process exits without unwinding.
 pub fn remove_temporary_folders() {
     for path in existing().drain(..) {
         // Ignore a failure, because the process is about to exit.
         let _ = std::fs::remove_dir_all(path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_private_folder_refuses_a_path_that_leaves_it() {
+        let outer = tempfile::tempdir().unwrap();
+        let original = outer.path().join("web.yaml");
+        std::fs::write(&original, "original").unwrap();
+        let folder = PrivateFolder::create_in(outer.path()).unwrap();
+
+        for name in [original.as_path(), Path::new("../web.yaml"), Path::new("base/../../web.yaml")] {
+            assert!(matches!(folder.write(name, "copy"), Err(CopyError::Outside { .. })), "{name:?}");
+        }
+
+        assert_eq!(std::fs::read_to_string(&original).unwrap(), "original");
+        assert_eq!(folder.write("base/web.yaml", "copy").unwrap(), folder.path().join("base/web.yaml"));
+    }
+
+    #[test]
+    fn a_mirrored_path_is_relative_and_does_not_climb() {
+        for path in ["/repo/web.yaml", "/repo/link/../web.yaml", "/../../repo/web.yaml"] {
+            assert_eq!(mirrored(Path::new(path)), Path::new("repo/web.yaml"), "{path}");
+        }
+
+        if cfg!(windows) {
+            for path in [r"C:\repo\web.yaml", r"\\?\C:\repo\web.yaml", r"\\server\share\repo\web.yaml"] {
+                assert_eq!(mirrored(Path::new(path)), Path::new("repo/web.yaml"), "{path}");
+            }
+        }
     }
 }
