@@ -104,6 +104,23 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
 }
 
 #[test]
+fn the_tools_and_arguments_of_every_release_are_accepted() {
+    let scratch = Scratch::new("mcp-releases", "shop/shop.ron", SHOP);
+    let mut assistant = Assistant::new(&scratch);
+
+    for line in include_str!("../fixtures/mcp-arguments.txt").lines() {
+        let words = Vec::from_iter(line.split(' '));
+        // A call is refused for its first unknown argument. This one comes last, and keeps the tool from running.
+        let arguments = words[2..].iter().chain(&["zzz"]).map(|name| (*name, Value::Null));
+        let (output, _) = assistant.call(words[1], Value::from_iter(arguments));
+        assert!(output.starts_with("unknown argument `zzz`"), "{}: {output}", words[0]);
+    }
+
+    let (output, _) = assistant.call("run", json!({ "file": "shop.ron", "otlp_start": "2026-01-01T00:00:00Z" }));
+    assert!(output.contains("--export-start needs --export"), "{output}");
+}
+
+#[test]
 fn an_assistant_reviews_a_change() {
     let compose =
         |replicas: u32| format!("services: {{web: {{image: shop, ports: ['80'], deploy: {{replicas: {replicas}}}}}}}");
