@@ -62,7 +62,7 @@ fn manifests_are_patched_in_place_with_their_comments() {
 
 #[test]
 fn each_finding_has_its_line_a_scenario_and_a_tested_remedy() {
-    let scratch = Scratch::repository(&[("web.yaml", &weak("1"))]);
+    let scratch = Scratch::repository(&[("web.yaml", &weak("1").replace(" # Enough for the peak.", ""))]);
     let audit = scratch.json(99, "audit web.yaml");
     let share = |own: &Value| own["effect"]["before"].as_f64().unwrap() / own["effect"]["requests"].as_f64().unwrap();
     assert!(findings(&audit).is_sorted_by(|a, b| share(a) >= share(b)), "{audit:#}");
@@ -77,7 +77,7 @@ fn each_finding_has_its_line_a_scenario_and_a_tested_remedy() {
     for finding in findings(&audit) {
         assert!(finding["remedy"]["after"].as_f64() < finding["effect"]["before"].as_f64(), "{finding:#}");
         scratch.write("results/one.diff", finding["remedy"]["diff"].as_str().unwrap());
-        scratch.git("apply --check results/one.diff");
+        scratch.git("apply --check --unidiff-zero results/one.diff");
     }
     assert!(!scratch.read("results/audit/remedies.diff").contains("httpGet"));
     let sarif: Value = serde_json::from_str(&scratch.expect(99, "audit web.yaml --format sarif -q")).unwrap();

@@ -35,6 +35,7 @@ mod results_folder;
 mod review;
 mod root_cause_settings;
 mod run_files;
+mod secrets;
 mod shortcuts;
 mod studies;
 mod support;

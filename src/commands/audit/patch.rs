@@ -4,14 +4,15 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use import::layout::targets::{Patch, file_diff};
+use import::layout::targets::{Patch, file_diff, redacted_file_diff};
 use language::text::Source;
 use planning::review::audit::{TestedRemedy, WeakPoint};
 use sim_core::order::Order;
 
 use super::subjects::{Kind, Selection};
 
-/// The diff of all remedies that patch a file. Those of a scenario get their own diffs here.
+/// The diff of all remedies that patch a file. It can contain secrets. The remedies of a scenario get their own,
+/// redacted diffs here.
 pub(super) fn complete(findings: &mut [WeakPoint], selection: &Selection) -> String {
     let mut remedies: Vec<&mut TestedRemedy> = findings.iter_mut().filter_map(|own| own.remedy.as_mut()).collect();
     // Apply them in the order in which they were tested.
@@ -24,15 +25,17 @@ pub(super) fn complete(findings: &mut [WeakPoint], selection: &Selection) -> Str
     // A composed or built-in scenario has no file with its text.
     let file = Path::new(source.name());
     let Some(old) = fs::read_to_string(file).ok().filter(|text| text == source.text()) else { return String::new() };
-    let diff = |overrides: &[String]| {
-        let new = Source::new("", &old).set_all(overrides).ok();
-        new.map(|new| file_diff(file, Some(&old), new.text(), &selection.root)).unwrap_or_default()
-    };
+
     for remedy in &mut remedies {
-        remedy.diff = diff(&remedy.overrides);
-        remedy.is_patch = !remedy.diff.is_empty();
+        if let Ok(new) = Source::new("", &old).set_all(&remedy.overrides) {
+            remedy.diff = redacted_file_diff(file, Some(&old), new.text(), &selection.root);
+            remedy.is_patch = !remedy.diff.is_empty();
+        }
     }
-    diff(&Vec::from_iter(remedies.iter().flat_map(|own| own.overrides.iter().cloned())))
+
+    let overrides = Vec::from_iter(remedies.iter().flat_map(|remedy| remedy.overrides.iter().cloned()));
+    let new = Source::new("", &old).set_all(&overrides);
+    new.map(|source| file_diff(file, Some(&old), source.text(), &selection.root)).unwrap_or_default()
 }
 
 /// Fails if `path` is a file that is not a diff, because it would be overwritten.

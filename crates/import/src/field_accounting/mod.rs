@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use self::exposure::Exposure;
 use self::field_severity::{Class, Classes};
-pub(crate) use self::redaction::node as shown_value;
+pub(crate) use self::redaction::{HIDDEN, is_amount_or_keyword, node as shown_value};
 use crate::value_origin::{Location, Origin};
 use crate::yaml::{Node, Use, Value, shown_key};
 

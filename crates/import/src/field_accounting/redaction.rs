@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use crate::yaml::{Node, Value, shown_key};
 
-pub(super) const HIDDEN: &str = "...";
+pub(crate) const HIDDEN: &str = "...";
 /// A YAML block with more values than this is not shown in the import report.
 const VALUES_MAX: usize = 40;
 const CREDENTIALS: &str = "secret passw pass] pwd token key credential auth salt pin";
@@ -73,6 +73,11 @@ fn write(node: &Node, path: &str, text: &mut String, shown: &mut bool, left: &mu
         }
     }
     Some(())
+}
+
+/// Whether `value` is a keyword, an amount with a unit or a number below 100.
+pub(crate) fn is_amount_or_keyword(value: &str) -> bool {
+    word(value, "") != HIDDEN
 }
 
 /// Returns `value` if it is safe to show at `path`, or else [`HIDDEN`].

@@ -1,13 +1,12 @@
-//! Edits of YAML files, and their diffs.
+//! Edits of YAML files.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use similar::TextDiff;
-
+use super::diff::{file_diff, redacted_file_diff, redacted_hunks};
 use super::object_change::Identity;
 use crate::File;
-use crate::layout::paths::{identity, parent, real, repository_of, shown};
+use crate::layout::paths::identity;
 use crate::layout::{Disk, Snapshot};
 use crate::yaml::{self, Node, edit};
 
@@ -73,15 +72,8 @@ impl Edit {
 
     pub(super) fn rendered_diff(&self, snapshot: &Snapshot) -> Option<String> {
         let file = snapshot.files.iter().find(|file| Path::new(&file.name) == self.file)?;
-        // The lines around the change could be secrets that the chart has put there.
-        let new = self.apply(&file.text)?;
-        Some(
-            TextDiff::from_lines(&file.text, &new)
-                .unified_diff()
-                .context_radius(0)
-                .header(&file.name, &file.name)
-                .to_string(),
-        )
+        let hunks = redacted_hunks(&file.text, &self.apply(&file.text)?);
+        Some(format!("--- {0}\n+++ {0}\n{hunks}", file.name))
     }
 }
 
@@ -104,8 +96,17 @@ impl Patch {
         self.0.extend(other.0.iter().cloned());
     }
 
-    /// The [diffs](file_diff) of the edited files.
+    /// The [diffs](file_diff) of the edited files. They can contain secrets.
     pub fn diff(&self, root: &Path) -> String {
+        self.texts().iter().map(|(file, (old, new))| file_diff(file, old.as_deref(), new, root)).collect()
+    }
+
+    pub(super) fn redacted_diff(&self, root: &Path) -> String {
+        self.texts().iter().map(|(file, (old, new))| redacted_file_diff(file, old.as_deref(), new, root)).collect()
+    }
+
+    /// The old text of each edited file, if it exists, and its new text.
+    fn texts(&self) -> BTreeMap<PathBuf, (Option<String>, String)> {
         let mut texts = BTreeMap::<PathBuf, (Option<String>, String)>::new();
         for edit in &self.0 {
             let (_, text) = texts.entry(identity(&edit.file)).or_insert_with(|| {
@@ -114,21 +115,6 @@ impl Patch {
             });
             *text = edit.apply(text).unwrap_or_else(|| text.clone());
         }
-        texts.iter().map(|(file, (old, new))| file_diff(file, old.as_deref(), new, root)).collect()
+        texts
     }
-}
-
-/// The change of `file` from its `old` text, if it had one, as `git apply` takes it. The path counts from the root of the
-/// Git repository. Outside one, it counts from the current folder if that has the file, and otherwise from `root`.
-pub fn file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> String {
-    let file = identity(file);
-    let mut bases = repository_of(parent(&file)).into_iter().chain([real(Path::new(".")), real(root)]);
-    let name = shown(bases.find_map(|base| file.strip_prefix(base).ok()).unwrap_or(&file));
-    let (mode, from) = match old {
-        Some(_) => ("", format!("a/{name}")),
-        None => ("new file mode 100644\n", "/dev/null".to_owned()),
-    };
-    let diff = TextDiff::from_lines(old.unwrap_or_default(), new);
-    let hunks = diff.unified_diff().header(&from, &format!("b/{name}")).to_string();
-    if hunks.is_empty() { hunks } else { format!("diff --git a/{name} b/{name}\n{mode}{hunks}") }
 }

@@ -4,11 +4,13 @@
 //! that effect are then tried in turn, by rendering the target again. If none has it, the rendered text is edited.
 
 mod candidates;
+mod diff;
 mod edit;
 mod object_change;
 
+pub use self::diff::{file_diff, redacted_file_diff};
 pub(super) use self::edit::Edit;
-pub use self::edit::{Patch, file_diff};
+pub use self::edit::Patch;
 use self::object_change::ObjectChange;
 pub(super) use self::object_change::Objects;
 use super::Snapshot;
@@ -47,7 +49,8 @@ pub struct Remedied {
     pub snapshot: Snapshot,
     /// The edits of the user's files. Empty if only the rendered text could be edited.
     pub patch: Patch,
-    /// The remedy alone, as a diff of the user's files or else of the rendered text.
+    /// The remedy alone, as a diff of the user's files or else of the rendered text. It has no context, and hides what
+    /// could be a secret.
     pub diff: String,
 }
 
@@ -63,7 +66,8 @@ impl Target {
             target.edits.extend(edits.iter().cloned());
             let loaded = target.load().ok().filter(|loaded| change.is_made(before, Objects::of(loaded)))?;
             let patch = Patch::of(edits.iter().filter(|edit| !edit.is_rendered).cloned().collect());
-            let diff = if patch.is_empty() { edits[0].rendered_diff(snapshot)? } else { patch.diff(&self.root) };
+            let diff =
+                if patch.is_empty() { edits[0].rendered_diff(snapshot)? } else { patch.redacted_diff(&self.root) };
             Some(Remedied { target, snapshot: loaded, patch, diff })
         };
         candidates::edits(&change, self, snapshot).into_iter().find_map(attempt)

@@ -21,7 +21,7 @@ pub(super) use self::source::Source;
 pub use self::unread_files::{changed_setting, is_deployment_change};
 use super::paths::{Stage, real, shown, stage};
 use super::remedies::Edit;
-pub use super::remedies::{Patch, Remedied, Remedy, file_diff};
+pub use super::remedies::{Patch, Remedied, Remedy, file_diff, redacted_file_diff};
 use super::{Deployment, Input, Inputs, Request, Snapshot, Unfollowed, gather};
 use crate::yaml::Node;
 use crate::{File, ImportError};

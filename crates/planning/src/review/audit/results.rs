@@ -82,7 +82,7 @@ pub struct TestedRemedy {
     pub cost: [Resources; 2],
     /// The ids of the findings of the same service whose remedies were applied first.
     pub needs: Vec<String>,
-    /// The remedy as a diff.
+    /// The remedy as a diff. It has no context, and hides what could be a secret.
     pub diff: String,
     /// Whether the diff is of the user's files. Otherwise it is of the rendered text.
     pub is_patch: bool,
