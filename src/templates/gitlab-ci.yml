@@ -31,5 +31,7 @@ gameday:
   artifacts:
     when: always
     paths: [results/]
+    # The patch of an audit quotes your files, so it can contain secrets.
+    exclude: [results/**/remedies.diff]
     reports:
       junit: junit.xml

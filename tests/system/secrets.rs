@@ -60,3 +60,9 @@ fn an_audit_of_a_scenario_shows_no_comment_next_to_a_remedy() {
     let audit = Scratch::repository(&[("shop.ron", scenario)]).json(99, "audit shop.ron").to_string();
     assert!(audit.contains("budget: MaxUnavailable(1)") && !audit.contains(SECRET), "{audit}");
 }
+
+#[test]
+fn a_generated_workflow_that_uploads_all_results_excludes_the_patch() {
+    assert!(include_str!("../../src/templates/ci.yml").contains("  !results/**/remedies.diff\n"));
+    assert!(include_str!("../../src/templates/gitlab-ci.yml").contains("exclude: [results/**/remedies.diff]"));
+}
