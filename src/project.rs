@@ -7,7 +7,7 @@ use anyhow::{Context, bail, ensure};
 use gameday_syntax::composition::is_scenario;
 use gameday_syntax::scan::root_name;
 use import::layout::targets::Target;
-use language::text::{self, Source};
+use language::text::{self, Code, Diagnostic, Source};
 use serde::Deserialize;
 
 use crate::targets::check_links;
@@ -59,7 +59,7 @@ impl Project {
         }
         let project: Project = match text::deserialize(&Source::new(path.to_string_lossy(), text)) {
             Ok(project) => project,
-            Err(error) => bail!("{}", error.render(false).trim_start_matches("error").trim_start_matches(": ")),
+            Err(error) => bail!("{}", without_values(&error)),
         };
         project.check().with_context(|| path.display().to_string())?;
         Ok(Some(project))
@@ -101,6 +101,19 @@ impl Project {
              // The id of each accepted finding, and the reason.\n    accepted: {{}},\n)\n",
             String::from_iter(targets.iter().map(line))
         )
+    }
+}
+
+/// Describes an error in the project file without quoting its line or a value, because `set` can hold secrets.
+fn without_values(error: &Diagnostic) -> String {
+    let Diagnostic { code, message, file, line, column, help, .. } = error;
+    let place = format!("{file}:{}:{}", line.unwrap_or(1), column.unwrap_or(1));
+
+    match (code, help) {
+        (Code::UnknownField, Some(help)) => format!("{place}: {message}; {help}"),
+        (Code::Duplicate | Code::Empty, _) => format!("{place}: {message}"),
+        (Code::Syntax, _) => format!("{place}: invalid RON; check the commas, quotes and brackets"),
+        _ => format!("{place}: the value has the wrong type; a list needs brackets, and a string needs quotes"),
     }
 }
 

@@ -2,6 +2,7 @@
 //! change makes worse. See docs/guides/review.md.
 
 mod changed_files;
+mod changed_settings;
 mod git;
 pub(super) mod output;
 mod pairs;

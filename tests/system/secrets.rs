@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use serde_json::{Value, json};
+
+use crate::support::repository::web;
 use crate::support::scratch::Scratch;
 
 const SECRET: &str = "hunter2";
@@ -65,4 +68,49 @@ fn an_audit_of_a_scenario_shows_no_comment_next_to_a_remedy() {
 fn a_generated_workflow_that_uploads_all_results_excludes_the_patch() {
     assert!(include_str!("../../src/templates/ci.yml").contains("  !results/**/remedies.diff\n"));
     assert!(include_str!("../../src/templates/gitlab-ci.yml").contains("exclude: [results/**/remedies.diff]"));
+}
+
+/// A repository whose `gameday.ron` has `options` for a target that is not reviewed.
+fn project(options: &str) -> Scratch {
+    let text = format!("Project(targets: {{\n\"web\": (paths: [\"web.yaml\"]),\n\"jobs\": ({options}),\n}})\n");
+    Scratch::repository(&[("web.yaml", &web(3)), ("gameday.ron", &text)])
+}
+
+#[test]
+fn a_review_lists_changed_settings_without_their_values() {
+    let scratch = project(
+        r#"paths: ["a//b"], set: ["motd=hunter2-old,b=hunter2", "hunter2", "hunter2=="], /* hunter2 */ render: ["tk", "hunter2"]"#,
+    );
+    scratch.replace("gameday.ron", "-old", "-new");
+    scratch.replace("gameday.ron", "})\n", "}) // hunter2\n");
+    assert_hidden(&scratch, 0, "review --base main . --target web");
+
+    let review: Value = serde_json::from_str(&scratch.read("results/review/review.json")).unwrap();
+    let line = r#""jobs": (paths: ["a//b"], set: ["motd=VALUE", "VALUE", "VALUE"], /* ... */ render: ["tk", ...]),"#;
+    assert_eq!(review["files"][0]["lines"], json!([format!("-{line}"), "-})", format!("+{line}"), "+}) // ..."]));
+}
+
+#[test]
+fn a_review_hides_a_file_that_is_only_named_as_assumptions() {
+    let scratch = project(r#"paths: ["web.yaml"], assume: "other.json""#);
+    scratch.write("other.json", r#"{"assume": "hunter2"}"#);
+    assert!(assert_hidden(&scratch, 0, "review --base main . --target web").contains("+..."));
+}
+
+#[test]
+fn a_render_command_is_shown_without_its_arguments() {
+    let output = project(r#"render: ["tk", "--tla-str=hunter2"]"#).expect(0, "audit --list");
+    assert!(output.contains("the output of `tk ...`") && !output.contains(SECRET), "{output}");
+}
+
+#[test]
+fn an_error_in_the_project_file_quotes_no_value() {
+    for (options, error) in [
+        (r#"set: "motd=hunter2""#, "wrong type"),
+        (r#"set: ["motd=hunter2" "a=b"]"#, "invalid RON"),
+        (r#"sett: ["motd=hunter2"]"#, "did you mean `set`?"),
+    ] {
+        let output = project(options).expect(1, "audit");
+        assert!(output.contains("gameday.ron:3:") && output.contains(error) && !output.contains(SECRET), "{output}");
+    }
 }

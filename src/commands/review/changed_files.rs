@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use import::layout::targets::{changed_setting, is_deployment_change};
 use planning::review::{ChangedFile, FileStatus, Review};
-use similar::{ChangeTag, TextDiff};
 
+use super::changed_settings::changed_lines;
 use super::pairs::Versions;
 use crate::project::{FILE, joined};
 use crate::targets::disk;
@@ -110,7 +110,8 @@ impl ChangedFiles {
             unread.extend((status == FileStatus::NotRead && !has_failed).then(|| shown.clone()));
             let mut file = ChangedFile::new(shown, status);
             if status == FileStatus::Settings && disk.check(&new).is_ok() {
-                file.lines = changed_lines(&paths);
+                let [old, new] = paths.each_ref().map(|path| fs::read_to_string(path).unwrap_or_default());
+                file.lines = changed_lines(&old, &new);
             }
             review.files.push(file);
         }
@@ -134,11 +135,4 @@ fn add_files(root: &Path, folder: &Path, names: &mut BTreeSet<PathBuf>) {
             false => _ = names.insert(name),
         }
     }
-}
-
-fn changed_lines(paths: &[PathBuf; 2]) -> Vec<String> {
-    let [old, new] = paths.each_ref().map(|path| fs::read_to_string(path).unwrap_or_default());
-    let diff = TextDiff::from_lines(&old, &new);
-    let changes = diff.iter_all_changes().filter(|change| change.tag() != ChangeTag::Equal);
-    changes.map(|change| format!("{}{}", change.tag(), change.value().trim_end())).collect()
 }

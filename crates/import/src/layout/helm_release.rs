@@ -99,9 +99,10 @@ impl Release {
             Values::File(file) => format!(" --values {}", quoted(file)),
             _ => " --values INLINE-VALUES".to_owned(),
         });
-        let option = |(name, value): (&str, &String)| match value.split_once('=') {
-            Some((key, _)) => format!(" {name} {}", quoted(Path::new(&format!("{key}=VALUE")))),
-            None => format!(" {name} {}", quoted(Path::new(value))),
+        let option = |(name, value): (&str, &String)| {
+            let is_assignment = name.starts_with("--set") || value.contains('=');
+            let shown = if is_assignment { redacted_assignment(value) } else { value.clone() };
+            format!(" {name} {}", quoted(Path::new(&shown)))
         };
         values.chain(self.all_options().map(option)).collect()
     }
@@ -133,6 +134,16 @@ impl Release {
         arguments.extend(self.all_options().map(|(name, value)| format!("{name}={value}").into()));
         Ok(arguments)
     }
+}
+
+/// An argument of Helm's `--set` without its value, as in `image.tag=VALUE`. A malformed one is hidden as a whole.
+#[doc(hidden)]
+pub fn redacted_assignment(assignment: &str) -> String {
+    let (key, value) = assignment.split_once('=').unwrap_or_default();
+    let is_key = key.chars().all(|letter| letter.is_ascii_alphanumeric() || r"._-/\[]".contains(letter));
+    // Text that only ends in `=` can be a secret in Base64.
+    let has_value = !value.trim_matches('=').is_empty();
+    if is_key && has_value { format!("{key}=VALUE") } else { "VALUE".to_owned() }
 }
 
 /// A chart in a chart repository or an OCI registry.

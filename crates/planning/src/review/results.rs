@@ -59,7 +59,7 @@ pub struct ChangedFile {
     pub file: String,
     /// Whether the review has read it.
     pub status: FileStatus,
-    /// The changed lines of a file of settings, each with `+` or `-`.
+    /// The changed lines of a file of settings, each with `+` or `-`. What could be a secret is hidden.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
 }

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 pub use self::discovery::discover;
 pub(super) use self::source::Source;
 pub use self::unread_files::{changed_setting, is_deployment_change};
+pub use super::helm_release::redacted_assignment;
 use super::paths::{Stage, real, shown, stage};
 use super::remedies::Edit;
 pub use super::remedies::{Patch, Remedied, Remedy, file_diff, redacted_file_diff};
@@ -89,7 +90,7 @@ impl Target {
         let inputs = self.watched();
         self.request.inputs.clear();
         self.sources = vec![Source::Command { words: command.to_vec(), inputs }];
-        self.description = format!("the output of `{}`", command.join(" "));
+        self.description = format!("the output of `{}`", source::redacted_command(command));
         self.obstacle = (!is_allowed).then(|| "its render command runs only with --run-commands".to_owned());
         self
     }

@@ -158,6 +158,14 @@ fn downloaded(remote: &RemoteChart, release: &Release, request: &Request) -> Res
     })
 }
 
+/// A render command without its arguments, any of which can be a secret.
+pub(super) fn redacted_command(words: &[String]) -> String {
+    match words {
+        [program, _, ..] => format!("{program} ..."),
+        _ => words.concat(),
+    }
+}
+
 fn output_of(words: &[String], inputs: &[PathBuf], target: &Target) -> Result<Rendered, LoadError> {
     let request = &target.request;
     let (program, arguments) = words.split_first().ok_or(LoadError::Empty)?;
@@ -165,7 +173,7 @@ fn output_of(words: &[String], inputs: &[PathBuf], target: &Target) -> Result<Re
     let text = Tool::of_user(program, &target.root).run(&arguments, request.timeout, &Vocabulary::new);
     let text = text.map_err(|error| of_tool(error.to_string(), Some(&error)))?;
     let files = |path: &PathBuf| request.disk.tree(path).unwrap_or_else(|_| vec![path.clone()]);
-    let rendered = Rendered::new(Path::new(&target.name), words.join(" "), text, SourceMap::default());
+    let rendered = Rendered::new(Path::new(&target.name), redacted_command(words), text, SourceMap::default());
     Ok(Rendered { read: inputs.iter().flat_map(files).collect(), ..rendered })
 }
 
