@@ -10,6 +10,7 @@ use crate::results::{Check, Results, Table, Verdict};
 
 /// The name of the table of [`Results`] that holds the conditions.
 const TABLE: &str = "conditions";
+const COLUMNS: [&str; 7] = ["kind", "harm", "subject", "service", "verdict", "message", "help"];
 const RANGES: &str = "ranges";
 
 /// What a [`Condition`] is about.
@@ -150,7 +151,8 @@ impl Results {
         verdict(&self.checks, &self.conditions())
     }
 
-    /// The conditions that count towards the verdict besides the checks, worst first.
+    /// The conditions that count towards the verdict besides the checks, worst first. If any cannot be read, an
+    /// inconclusive one stands for them.
     pub fn conditions(&self) -> Vec<Condition> {
         let condition = |[kind, harm, subject, service, verdict, message, help]: [&str; 7]| {
             let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
@@ -164,8 +166,16 @@ impl Results {
                 help: help.to_owned(),
             })
         };
-        let rows = self.entries(TABLE, ["kind", "harm", "subject", "service", "verdict", "message", "help"]);
-        rows.into_iter().filter_map(condition).collect()
+        let mut conditions = Vec::from_iter(self.entries(TABLE, COLUMNS).into_iter().filter_map(condition));
+
+        let stored: usize = self.tables.iter().filter(|table| table.name == TABLE).map(|table| table.rows.len()).sum();
+        if conditions.len() < stored {
+            let message = format!("{} of {stored} stored conditions cannot be read", stored - conditions.len());
+            let help = "run the scenario again".to_owned();
+            let unreadable = Condition::new(ConditionKind::Gap, TABLE, Verdict::Inconclusive, message, help);
+            conditions.insert(conditions.partition_point(|condition| condition.verdict == Verdict::Fail), unreadable);
+        }
+        conditions
     }
 
     /// The name, the lowest and the highest value of the main metrics across the ranges of the scenario's unknowns.
@@ -196,7 +206,7 @@ impl Results {
         self.tables.retain(|table| table.name != TABLE);
         if !conditions.is_empty() {
             let rows = conditions.iter().map(row).collect();
-            self.tables.push(Table::new(TABLE, "kind,harm,subject,service,verdict,message,help", rows));
+            self.tables.push(Table::new(TABLE, &COLUMNS.join(","), rows));
         }
     }
 }

@@ -87,6 +87,27 @@ mod tests {
     }
 
     #[test]
+    fn a_stored_condition_that_cannot_be_read_makes_a_pass_inconclusive() {
+        let mut passed = run_fixtures::checked();
+        passed.checks.retain(|check| check.verdict == Verdict::Pass);
+        passed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Pass, String::new(), String::new())]);
+        assert_eq!(passed.verdict(), Verdict::Pass);
+
+        let damages: [fn(&mut sim_core::results::Table); 4] = [
+            |table| table.rows[0][0] = "newer_kind".to_owned(),
+            |table| table.rows[0][4] = "newer_verdict".to_owned(),
+            |table| table.rows[0].truncate(1),
+            |table| table.columns.truncate(1),
+        ];
+        for damage in damages {
+            let mut results = passed.clone();
+            damage(results.tables.last_mut().unwrap());
+            assert_eq!(results.verdict(), Verdict::Inconclusive);
+            assert_eq!(results.conditions()[0].message, "1 of 1 stored conditions cannot be read");
+        }
+    }
+
+    #[test]
     fn run_without_checks_is_labelled_no_incidents_or_degraded_instead_of_passed() {
         assert_eq!(text(&run_fixtures::quiet()), "NO INCIDENTS (no checks)");
         let errors = Results { troubles: Vec::new(), ..run_fixtures::outage() };
