@@ -65,8 +65,10 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let seconds = begun.elapsed().as_secs_f64();
     console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
     let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
+    let mut verdict = assessment.verdict();
     if loaded.scenario.has_scorecard() && !run.interrupted {
         let scores = score(&loaded, &run, args, console, stop)?;
+        verdict = gameday_experiments::scorecard::verdict(&loaded, &assessment, &scores);
         gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
     }
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), records, seconds };
@@ -100,7 +102,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     } else if stop.load(Ordering::Relaxed) {
         console.note("interrupted after the simulation: the metrics cover the whole run");
     } else if !is_unconfirmed {
-        return Ok(exit(args, &run.results, console));
+        return Ok(exit(args, verdict, &run.results, console));
     }
     Ok(Exit::Interrupted)
 }
@@ -153,8 +155,7 @@ fn conclude(
 }
 
 /// Returns the exit code of a completed run. With `--fail-on-inconclusive`, it also prints why an inconclusive run fails.
-fn exit(args: &RunArgs, results: &Results, console: &Console) -> Exit {
-    let verdict = results.verdict();
+fn exit(args: &RunArgs, verdict: Verdict, results: &Results, console: &Console) -> Exit {
     if args.fail_on_inconclusive && verdict == Verdict::Inconclusive {
         for reason in reports::verdict::reasons(&results.checks, &results.conditions()) {
             console.error(&anyhow::anyhow!("the run is inconclusive: {reason} (--fail-on-inconclusive)"));

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
+use gameday_analysis::report::Report;
 use gameday_syntax::composition::Combination;
 use reports::snapshot;
 use serde::Serialize;
@@ -79,7 +80,7 @@ fn check_file<'a>(
     if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
         return Err(newer).context(place.display().to_string());
     }
-    let run = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?.run;
+    let Report { run, assessment, .. } = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?;
     if let Some(overload) = &run.overload {
         anyhow::bail!("{file}: {overload}");
     }
@@ -102,8 +103,8 @@ fn check_file<'a>(
     } else if golden.is_none() {
         message += "; create it with --update";
     }
-    let run_verdict = run.results.verdict();
-    if let Some(reason) = reports::verdict::reasons(&run.results.checks, &run.results.conditions()).first() {
+    let run_verdict = assessment.verdict();
+    if let Some(reason) = reports::verdict::reasons(&assessment.check_results(), assessment.conditions()).first() {
         console.note(&format!("{file}: the run does not pass: {reason}"));
     }
     let verdict = match (holds, run_verdict) {

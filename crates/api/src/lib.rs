@@ -12,6 +12,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::report::Report;
 use language::text::Diagnostics;
 use scripting::Failure;
 
@@ -52,16 +53,19 @@ impl Scenario {
     /// If an override is invalid, a script fails, or the run exceeds the size limit of the simulator.
     pub fn run(&self) -> Result<Run, Error> {
         let loaded = gameday_analysis::load(&self.path, &self.overrides)?;
-        let run = Failure::catch(|| {
+        let (run, verdict) = Failure::catch(|| {
             let never = AtomicBool::new(false);
-            let mut run = gameday_analysis::report::report(&loaded, &(), &never).run;
+            let Report { mut run, assessment, .. } = gameday_analysis::report::report(&loaded, &(), &never);
+            let mut verdict = assessment.verdict();
             if loaded.scenario.has_scorecard() && run.overload.is_none() {
-                let scores = gameday_experiments::scorecard::score(&loaded, &run.results, &(), &never);
-                gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores.unwrap_or_default());
+                let scores =
+                    gameday_experiments::scorecard::score(&loaded, &run.results, &(), &never).unwrap_or_default();
+                verdict = gameday_experiments::scorecard::verdict(&loaded, &assessment, &scores);
+                gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
             }
-            run
+            (run, verdict)
         })?;
-        run.overload.map_or(Ok(Run::new(loaded, run.results)), |overload| Err(Error::Run(overload)))
+        run.overload.map_or(Ok(Run::new(loaded, run.results, verdict)), |overload| Err(Error::Run(overload)))
     }
 
     /// Starts to define a sweep of this scenario.

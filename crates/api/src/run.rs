@@ -16,11 +16,12 @@ const WIDTH: usize = 100;
 pub struct Run {
     loaded: Loaded,
     results: Results,
+    verdict: Verdict,
 }
 
 impl Run {
-    pub(super) fn new(loaded: Loaded, results: Results) -> Run {
-        Run { loaded, results }
+    pub(super) fn new(loaded: Loaded, results: Results, verdict: Verdict) -> Run {
+        Run { loaded, results, verdict }
     }
 
     /// Looks up a metric by the name that a check would use, such as `"error_rate"` or `"web.p99"`.
@@ -35,7 +36,7 @@ impl Run {
 
     /// The verdict of `gameday run`. [`Results::conditions`] lists what counts towards it besides the checks.
     pub fn verdict(&self) -> Verdict {
-        self.results.verdict()
+        self.verdict
     }
 
     /// Whether the [verdict](Run::verdict) is a pass. An inconclusive run has not passed.

@@ -10,6 +10,7 @@ use language::schema::{Scenario, Service, Task};
 use language::text::{Code, Diagnostic, Diagnostics, Source};
 use language::{Loaded, outages};
 use serde::Serialize;
+use sim_core::condition::Condition;
 use sim_core::metric;
 use sim_core::results::{Results, Verdict};
 
@@ -85,13 +86,19 @@ impl Attempt {
 
     /// Scores the results of a complete run on one seed.
     pub fn score(&self, results: &Results) -> Score {
+        self.score_with(results, &results.conditions())
+    }
+
+    /// Like [`score`](Attempt::score), with the `conditions` of the run's assessment.
+    #[doc(hidden)]
+    pub fn score_with(&self, results: &Results, conditions: &[Condition]) -> Score {
         let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|measured| measured.value);
         let servers_of = |(name, service): (&String, &Service)| {
             value("service", name, metric::REPLICAS_MEAN).unwrap_or(f64::from(service.replica_count()))
         };
         let good_share = value("run", "", metric::GOOD_SHARE).unwrap_or(0.0) / 100.0;
         let servers = self.changed.scenario.services.iter().map(servers_of).sum();
-        let is_sound = results.conditions().iter().all(|condition| condition.verdict != Verdict::Fail);
+        let is_sound = conditions.iter().all(|condition| condition.verdict != Verdict::Fail);
         let served = good_share >= self.task.good.fraction() && is_sound;
         let within_budget = servers <= f64::from(self.task.servers);
         Score { seed: results.seed, good_share, servers, served, within_budget }

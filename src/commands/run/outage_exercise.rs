@@ -2,6 +2,7 @@
 //!
 //! It prints a verdict and writes no results folder. See docs/guides/outages.md.
 
+use gameday_analysis::report::Report;
 use gameday_experiments::task::{Attempt, SEEDS, Score};
 use language::Loaded;
 use language::schema::Task;
@@ -24,7 +25,8 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
     let stop = interrupt::listen()?;
     let mut scores = Vec::new();
     for seed in SEEDS {
-        let run = super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?.run;
+        let Report { run, assessment, .. } =
+            super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?;
         if let Some(overload) = &run.overload {
             anyhow::bail!("{overload}; the task was not evaluated");
         }
@@ -32,9 +34,9 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
             console.note("interrupted: the task was not evaluated");
             return Ok(Exit::Interrupted);
         }
-        let failed = run.results.conditions().into_iter().filter(|condition| condition.verdict == Verdict::Fail);
+        let failed = assessment.conditions().iter().filter(|condition| condition.verdict == Verdict::Fail);
         failed.for_each(|condition| console.note(&format!("seed {seed}: {}", condition.message)));
-        scores.push(attempt.score(&run.results));
+        scores.push(attempt.score_with(&run.results, assessment.conditions()));
     }
     let task = &attempt.task;
     let is_fixed = scores.iter().all(Score::is_fixed);

@@ -152,6 +152,16 @@ impl Assessment {
         self.verdict
     }
 
+    /// The verdict once the scorecard has run. `score` is the check of `min_resilience_score`, if the scenario has one.
+    pub fn verdict_with_score(&self, score: Option<Check>) -> Verdict {
+        let Some(score) = score else { return self.verdict };
+
+        let mut checks = self.check_results();
+        checks.push(score);
+        let conditions = self.conditions.iter().filter(|condition| condition.subject != UNSCORED);
+        condition::verdict(&checks, &Vec::from_iter(conditions.cloned()))
+    }
+
     /// The number of replications that were assessed.
     pub fn replications(&self) -> u32 {
         self.replications

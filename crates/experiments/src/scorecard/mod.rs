@@ -16,7 +16,7 @@ mod trial;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gameday_analysis::assessment::UNSCORED;
+use gameday_analysis::assessment::{Assessment, UNSCORED};
 use gameday_analysis::run::observe;
 use language::Loaded;
 use language::schema::During;
@@ -64,6 +64,13 @@ pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
     let conditions = results.conditions().into_iter().filter(|condition| condition.subject != UNSCORED);
     results.set_conditions(&conditions.collect::<Vec<_>>());
     results.scorecard = scores;
+}
+
+/// The verdict of a run with this `assessment`, whose scorecard has given these `scores`.
+#[doc(hidden)]
+pub fn verdict(loaded: &Loaded, assessment: &Assessment, scores: &[Score]) -> Verdict {
+    let score = loaded.scenario.min_resilience_score.map(|least| check(least, Score::overall(scores)));
+    assessment.verdict_with_score(score)
 }
 
 /// Judges an overall `score`, in percent, against a `min_resilience_score`.
