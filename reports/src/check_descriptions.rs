@@ -84,7 +84,7 @@ pub(crate) fn misses(results: &Results) -> Vec<String> {
         .missed()
         .iter()
         .filter(|missed| !is_reported(&missed.name))
-        .map(|missed| format!("Warning: {}.", missed.describe()))
+        .map(|missed| format!("{}.", missed.describe()))
         .collect()
 }
 

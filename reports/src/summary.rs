@@ -36,6 +36,7 @@ const LISTED_MAX: usize = 3;
 /// The text appended to the verdict if the scenario disagrees with the production data that it
 /// was calibrated against.
 const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
+const WARNING: &str = "Warning";
 
 /// The text appended to the verdict if the run [was stopped early](is_incomplete).
 pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
@@ -77,8 +78,7 @@ pub(crate) fn summarise(results: &Results) -> Summary {
         is_incomplete(results).then_some(INCOMPLETE).into_iter().chain(unreliable(results)).collect();
     let headline =
         doubts.iter().map(|doubt| format::capitalised(doubt) + ". ").collect::<String>() + &sentences.remove(0);
-    let warnings = check_descriptions::misses(results).into_iter().chain(caveats(results)).chain(guesses(results));
-    Summary { headline, details: warnings.chain(sentences).collect(), verdict: colour(results) }
+    Summary { headline, details: warning_sentences(results).chain(sentences).collect(), verdict: colour(results) }
 }
 
 /// The verdict whose colour a headline gets. A pass with [`problems`] gets the colour of a warning.
@@ -128,29 +128,47 @@ pub(crate) fn is_incomplete(results: &Results) -> bool {
     results.conditions().iter().any(|condition| condition.kind == ConditionKind::Incomplete)
 }
 
+/// The warnings about faults that hit nothing, behaviour that is not simulated, and guessed inputs. Each is a label and
+/// one or more sentences.
+pub(crate) fn warnings(results: &Results) -> Vec<(&'static str, String)> {
+    let mut warnings = Vec::from_iter(check_descriptions::misses(results).into_iter().map(|text| (WARNING, text)));
+    warnings.extend(caveats(results));
+    warnings.extend(guesses(results).map(|text| (WARNING, text)));
+    warnings
+}
+
+/// The [`warnings`], each after its label.
+pub(crate) fn warning_sentences(results: &Results) -> impl Iterator<Item = String> {
+    warnings(results).into_iter().map(|(label, text)| format!("{label}: {text}"))
+}
+
 /// One warning for each way in which the simulation may be more optimistic than the real system, unless a condition
 /// reports it.
-pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
+fn caveats(results: &Results) -> Vec<(&'static str, String)> {
     let conditions = crate::verdict::counted_conditions(results);
-    let rows = crate::cluster_lookup::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
-    let rows = rows
-        .filter(move |row| !conditions.iter().any(|own| row.get(1).is_some_and(|text| own.message.starts_with(text))));
-    rows.filter_map(|row| {
+
+    let mut caveats = Vec::new();
+    for [path, message, help] in results.entries("caveats", ["path", "message", "help"]) {
+        if conditions.iter().any(|condition| condition.has_message(message)) {
+            continue;
+        }
+
         // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
         // conditions that calibration has validated.
-        let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
-        let help = row.get(2).filter(|help| !help.is_empty()).map(|help| format!(" {}.", format::capitalised(help)));
-        Some(format!("{label}: {}.{}", row.get(1)?, help.unwrap_or_default()))
-    })
+        let label = if path == "calibration" { "Note" } else { WARNING };
+        let help = if help.is_empty() { String::new() } else { format!(" {}.", format::capitalised(help)) };
+        caveats.push((label, format!("{message}.{help}")));
+    }
+    caveats
 }
 
 /// A warning if the scenario still has values marked `// guess`.
-pub(crate) fn guesses(results: &Results) -> Option<String> {
+fn guesses(results: &Results) -> Option<String> {
     let (inputs, them) = match crate::cluster_lookup::log(results, "guesses")?.rows.len() {
         1 => ("1 input is a placeholder".to_owned(), "it with a measured value"),
         count => (format!("{count} inputs are placeholders"), "them with measured values"),
     };
-    Some(format!("Warning: {inputs}, marked `// guess` in the scenario file. Replace {them}."))
+    Some(format!("{inputs}, marked `// guess` in the scenario file. Replace {them}."))
 }
 
 /// The note on the warm-up, if there was one: "Metrics exclude a warm-up of 1 min."

@@ -12,6 +12,8 @@ use crate::results::{Check, Results, Table, Verdict};
 const TABLE: &str = "conditions";
 const COLUMNS: [&str; 7] = ["kind", "harm", "subject", "service", "verdict", "message", "help"];
 const RANGES: &str = "ranges";
+/// The end of the message of a condition that the scenario allows.
+const ALLOWED: &str = " (allowed)";
 
 /// What a [`Condition`] is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -103,6 +105,19 @@ impl Condition {
     pub fn new(kind: ConditionKind, subject: &str, verdict: Verdict, message: String, help: String) -> Condition {
         let help = if verdict == Verdict::Pass { String::new() } else { help };
         Condition { kind, harm: None, subject: subject.to_owned(), service: None, verdict, message, help }
+    }
+
+    /// The condition as a pass, because the scenario allows what happened.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn allowed(self) -> Condition {
+        Condition { verdict: Verdict::Pass, message: self.message + ALLOWED, help: String::new(), ..self }
+    }
+
+    /// Whether the condition was created with `message`, whether or not it was then [allowed](Condition::allowed).
+    #[doc(hidden)]
+    pub fn has_message(&self, message: &str) -> bool {
+        self.message == message || self.message == format!("{message}{ALLOWED}")
     }
 
     /// Whether the condition is about the same thing as `other`, which may be from another variant of the scenario.

@@ -76,9 +76,7 @@ fn reasons(answer: &mut Answer, results: &Results) {
         trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));
     }
     summary::first_causes(results).iter().for_each(|text| answer.reason("Cause", text));
-    let warnings = check_descriptions::misses(results).into_iter().chain(summary::caveats(results));
-    for warning in warnings.chain(summary::guesses(results)).take(1) {
-        let (label, text) = warning.split_once(": ").unwrap_or(("Warning", &warning));
+    if let Some((label, text)) = summary::warnings(results).first() {
         answer.reason(label, text);
     }
 }

@@ -3,9 +3,9 @@
 use sim_core::results::Results;
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
+use crate::format;
 use crate::summary::incident::{self, Incident};
 use crate::summary::{self, cluster, data_anomalies, monitoring, releases_and_dora, requests};
-use crate::{check_descriptions, format};
 
 /// The column at which the text beside a section heading starts.
 const INDENT: usize = 10;
@@ -30,10 +30,7 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
 
 /// Formats the warnings about faults that matched no target, behaviour that is not simulated, and guessed input values.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let warnings = check_descriptions::misses(results)
-        .into_iter()
-        .chain(summary::caveats(results))
-        .chain(summary::guesses(results));
+    let warnings = summary::warning_sentences(results);
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 

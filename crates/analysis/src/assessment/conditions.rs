@@ -56,13 +56,8 @@ pub(super) fn in_replications(count: usize, all: usize) -> String {
 }
 
 /// Creates a condition with `verdict`, or a passing one if the scenario allows what `message` describes.
-fn unless_allowed(is_allowed: bool, mut condition: Condition) -> Condition {
-    if is_allowed {
-        condition.verdict = Verdict::Pass;
-        condition.message += " (allowed)";
-        condition.help.clear();
-    }
-    condition
+fn unless_allowed(is_allowed: bool, condition: Condition) -> Condition {
+    if is_allowed { condition.allowed() } else { condition }
 }
 
 fn incidents(replications: &[&Evidence]) -> Vec<Condition> {
