@@ -5,6 +5,9 @@ mod run;
 pub(crate) use run::of_run;
 use sim_core::results::Verdict;
 
+pub use crate::summary::incident::{PRECEDED_BY, REPLICATIONS};
+pub use crate::worst_incident_summary::worst_incident_facts;
+
 /// The answer of a command.
 #[derive(Clone, Debug)]
 pub struct Answer {

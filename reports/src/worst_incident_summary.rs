@@ -8,19 +8,27 @@ use crate::summary::root_cause::METASTABLE;
 /// Returns sentences that describe the worst incident's period, impact, trigger and root cause. Empty if there was no
 /// incident.
 pub fn describe_worst_incident(results: &Results) -> Vec<String> {
+    worst_incident_facts(results).iter().map(|(label, text)| format!("{label}: {text}.")).collect()
+}
+
+/// The label and the text of each sentence of [`describe_worst_incident`].
+pub fn worst_incident_facts(results: &Results) -> Vec<(&'static str, String)> {
     let Some((incident, worst)) = incidents(results).into_iter().zip(&results.troubles).next() else {
         return Vec::new();
     };
-    let cause = match worst.why.chain.last() {
-        Some(root) if worst.why.chain.iter().all(|cause| cause.is_certain) => format!("Root cause: {}.", root.claim),
-        Some(root) => format!("Likely root cause: {}.", root.claim),
-        None => "Root cause: not identified.".to_owned(),
-    };
-    let context = incident.context.iter().map(|(label, text)| format!("{label}: {text}."));
-    let heading = format!("Worst incident: {}; {}.", incident.impact, incident.period);
+
+    let mut facts = vec![("Worst incident", format!("{}; {}", incident.impact, incident.period))];
+    facts.extend(incident.context);
+    facts.push(match worst.why.chain.last() {
+        Some(root) if worst.why.chain.iter().all(|cause| cause.is_certain) => ("Root cause", root.claim.clone()),
+        Some(root) => ("Likely root cause", root.claim.clone()),
+        None => ("Root cause", "not identified".to_owned()),
+    });
+
     let effects: Vec<&str> = worst.why.chain.iter().rev().skip(1).map(|cause| cause.claim.as_str()).collect();
-    let effects = (!effects.is_empty()).then(|| format!("As a result: {}.", effects.join("; ")));
-    let sustained = incident.causes.iter().filter(|(label, _)| *label == METASTABLE);
-    let sustained = sustained.map(|(label, text)| format!("{label}: {text}."));
-    [heading].into_iter().chain(context).chain([cause]).chain(effects).chain(sustained).collect()
+    if !effects.is_empty() {
+        facts.push(("As a result", effects.join("; ")));
+    }
+    facts.extend(incident.causes.into_iter().filter(|(label, _)| *label == METASTABLE));
+    facts
 }

@@ -69,8 +69,10 @@ fn reasons(answer: &mut Answer, results: &Results) {
     if let Some(worst) = incident::incidents(results).into_iter().next() {
         let label = if results.troubles.len() > 1 { "Worst incident" } else { "Incident" };
         answer.reason(label, &format!("{}: {}", worst.period, worst.impact));
-        let trigger =
-            worst.context.into_iter().filter(|(label, _)| ["Trigger", "Preceded by", "Began before"].contains(label));
+        let trigger = worst
+            .context
+            .into_iter()
+            .filter(|(label, _)| ["Trigger", incident::PRECEDED_BY, "Began before"].contains(label));
         let mut causes = worst.causes;
         causes.order_by_key(|(label, _)| *label == "Effect");
         trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));

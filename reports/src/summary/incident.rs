@@ -9,6 +9,11 @@ use crate::format;
 /// A labelled fact about an incident, without a final full stop.
 pub(crate) type Fact = (&'static str, String);
 
+/// The label of the fact that says how many replications had an incident.
+pub const REPLICATIONS: &str = "Replications";
+/// The label of the fact that names the events which may have triggered an incident.
+pub const PRECEDED_BY: &str = "Preceded by";
+
 /// The description of one incident.
 pub(crate) struct Incident {
     /// When the incident happened and how it ended: "0:02:01 to 0:03:02 (1 min 1 s), recovered".
@@ -27,7 +32,7 @@ pub(crate) struct Incident {
 /// Describes the worst incidents. They all come from one replication of the run.
 pub(crate) fn incidents(results: &Results) -> Vec<Incident> {
     let describe = |(at, incident): (usize, &DegradedPeriod)| {
-        let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| ("Replications", text)));
+        let mut context = Vec::from_iter(replications(results).filter(|_| at == 0).map(|text| (REPLICATIONS, text)));
         context.extend(super::trigger::facts(results, at));
         context.extend((!incident.in_force.is_empty()).then(|| ("Still active", incident.in_force.join(", "))));
         Incident {

@@ -3,7 +3,7 @@
 use sim_core::results::Results;
 use sim_core::trigger::{Attribution, Event, Role, Status};
 
-use super::incident::Fact;
+use super::incident::{Fact, PRECEDED_BY};
 use crate::format;
 
 /// The maximum number of candidate trigger events listed on one line.
@@ -25,7 +25,7 @@ pub fn describe_trigger(results: &Results, index: usize) -> Option<String> {
 /// Returns the labelled summary lines that describe what triggered the incident with this index.
 pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let Some(found) = results.triggers().into_iter().find(|found| found.incident == index) else {
-        return Vec::from_iter(results.troubles[index].trigger.clone().map(|trigger| ("Preceded by", trigger)));
+        return Vec::from_iter(results.troubles[index].trigger.clone().map(|trigger| (PRECEDED_BY, trigger)));
     };
     let list = |label, role, describe: &dyn Fn(&Event) -> String, rest: &str| {
         let events: Vec<String> = found.with_role(role).map(describe).collect();
@@ -37,7 +37,7 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let is_late = |event: &Event| event.path.starts_with("faults") && event.at_s > began + LATE_S;
     let suspects = match found.with_role(Role::Suspect).all(is_late) {
         true => list("Began before", Role::Suspect, &name, ", which may have made it worse, but did not start it"),
-        false => list("Preceded by", Role::Suspect, &name, caveat),
+        false => list(PRECEDED_BY, Role::Suspect, &name, caveat),
     };
     let facts = [
         conclusion(&found).map(|text| ("Trigger", text)),

@@ -1,7 +1,7 @@
 //! What `gameday advise` adds to the report of its study.
 
 use gameday_experiments::study::{Recommendation, Standing};
-use reports::answer::Answer;
+use reports::answer::{Answer, REPLICATIONS, worst_incident_facts};
 use sim_core::results::Verdict;
 
 use super::text;
@@ -42,12 +42,17 @@ fn answer(recommendation: &Recommendation, args: &AdviseArgs) -> Answer {
     };
     let mut answer = Answer::new(outcome.verdict, label, &headline);
     text::shortcomings(recommendation).iter().skip(1).take(1).for_each(|own| answer.reason("Not met", own));
-    for sentence in text::diagnosis(recommendation) {
-        let (label, text) = sentence.split_once(": ").unwrap_or(("Baseline", &sentence));
-        if label != "Replications" {
-            answer.reason(label, text);
+
+    let facts = worst_incident_facts(&recommendation.baseline);
+    if facts.is_empty() {
+        answer.reason("Baseline", text::no_incident(recommendation));
+    }
+    for (label, text) in facts {
+        if label != REPLICATIONS {
+            answer.reason(label, &text);
         }
     }
+
     let metric = &advice.results.metrics[advice.metric];
     let value = |point: usize| text::goal_value(metric, advice.results.points[point].estimates[advice.metric].mean);
     let (measure, _) = text::column(metric);

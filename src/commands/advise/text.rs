@@ -86,12 +86,15 @@ fn are(count: usize) -> &'static str {
 
 pub(super) fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
     let sentences = reports::describe_worst_incident(&recommendation.baseline);
-    let sentence = match recommendation.advice.standing {
-        _ if !sentences.is_empty() => return sentences,
+    if sentences.is_empty() { vec![no_incident(recommendation).to_owned()] } else { sentences }
+}
+
+/// Describes a baseline that has no incident.
+pub(super) fn no_incident(recommendation: &Recommendation) -> &'static str {
+    match recommendation.advice.standing {
         Standing::Well => "The baseline has no incident, failed check or bad request, so there is nothing to fix.",
         _ => "The baseline has no incident, so there is no root cause.",
-    };
-    vec![sentence.to_owned()]
+    }
 }
 
 /// Describes whether the top-ranked change meets the SLO and the checks, and which harm remains with it.

@@ -1,6 +1,6 @@
 //! The HTML report of a fault search.
 
-use reports::answer::Answer;
+use reports::answer::{Answer, PRECEDED_BY, worst_incident_facts};
 use reports::html::SearchPage;
 use search::{Goal, ScheduledFault};
 use sim_core::results::Verdict;
@@ -42,9 +42,10 @@ fn answer(report: &SearchReport<'_>, args: &SearchArgs) -> Answer {
         (Some(finding), _) => {
             let mut answer = Answer::of(verdict, &format!("Faults violate a goal: {}.", finding.goal.words()));
             answer.reason("Faults", &faults(&finding.schedule));
-            let incident = analysis.results.iter().flat_map(reports::describe_worst_incident);
-            for sentence in incident.filter(|own| !own.starts_with("Preceded by")) {
-                sentence.split_once(": ").into_iter().for_each(|(label, text)| answer.reason(label, text));
+            for (label, text) in analysis.results.iter().flat_map(worst_incident_facts) {
+                if label != PRECEDED_BY {
+                    answer.reason(label, &text);
+                }
             }
             let goal = format!("goal: {}", finding.goal.words());
             answer.number("With the faults", &format_measured(&finding.with[0]), &goal);
