@@ -18,6 +18,20 @@ const LISTED_MAX: usize = 8;
 const LABEL: usize = 16;
 const SEE_BELOW: &str = " The answer is inconclusive; see below.";
 
+// The labels of the facts that the first screen of the report repeats.
+const CHANGE: &str = "Change";
+const ROOT_CAUSE: &str = "Root cause";
+const FAILS_FIRST: &str = "Fails first";
+const BOTTLENECK: &str = "Bottleneck";
+const WIDEST_UNKNOWN: &str = "Widest unknown";
+const RECOVERY_LIMIT: &str = "Recovery limit";
+
+/// Why an answer is inconclusive, and what would decide it. Both are clauses, and the advice may be empty.
+struct Doubt {
+    reason: String,
+    advice: String,
+}
+
 pub(super) struct CapacitySummary {
     scenario: String,
     headline: String,
@@ -27,6 +41,8 @@ pub(super) struct CapacitySummary {
     /// The `--set` options that apply the recommended sizes.
     options: Vec<String>,
     notes: Vec<String>,
+    /// The first of the doubts among the notes.
+    doubt: Option<Doubt>,
 }
 
 impl CapacitySummary {
@@ -39,10 +55,10 @@ impl CapacitySummary {
                 sizing
                     .changes
                     .iter()
-                    .map(|change| ("Change", format!("{}: {} to {}", change.path, change.from, change.to))),
+                    .map(|change| (CHANGE, format!("{}: {} to {}", change.path, change.from, change.to))),
             );
             facts.extend(checks(if sizing.cost.is_some() { "On fresh seeds" } else { "Largest size" }, &sizing.checks));
-            facts.extend(sizing.obstacle.iter().map(|obstacle| ("Root cause", obstacle.clone())));
+            facts.extend(sizing.obstacle.iter().map(|obstacle| (ROOT_CAUSE, obstacle.clone())));
             facts.extend(
                 sizing.gives_up.iter().map(|what| ("Gives up", format!("{what}; --survive pod keeps a spare"))),
             );
@@ -56,16 +72,16 @@ impl CapacitySummary {
                 _ => format!("at most {}, which clearly passes", rate(run.rate)),
             };
             facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
-            let label = if capacity.status == Status::Limited { "Fails first" } else { "Check" };
+            let label = if capacity.status == Status::Limited { FAILS_FIRST } else { "Check" };
             let shown =
                 capacity.checks.iter().filter(|check| !check.passes || capacity.status == Status::PassesAtEveryLoad);
             facts.extend(checks(label, &shown.cloned().collect::<Vec<_>>()));
         }
-        facts.extend(capacity.widest_unknown.iter().map(|unknown| ("Widest unknown", widest(unknown))));
+        facts.extend(capacity.widest_unknown.iter().map(|unknown| (WIDEST_UNKNOWN, widest(unknown))));
         facts.extend(utilisation_law(capacity).map(|text| ("Utilisation law", text)));
-        let labels = ["Bottleneck", "Next"].into_iter().zip(&capacity.bottlenecks);
+        let labels = [BOTTLENECK, "Next"].into_iter().zip(&capacity.bottlenecks);
         facts.extend(labels.map(|(label, found)| (label, bottleneck(found, &capacity.bottlenecks[0]))));
-        facts.extend(capacity.recovery.iter().map(|found| ("Recovery limit", recovery(found))));
+        facts.extend(capacity.recovery.iter().map(|found| (RECOVERY_LIMIT, recovery(found))));
         facts.extend(capacity.guesses.iter().flat_map(|found| guesses(found, capacity.sizing.is_some())));
         let mut notes = capacity.notes.clone();
         if capacity.default_checks {
@@ -89,12 +105,17 @@ impl CapacitySummary {
         if is_metastable_today {
             headline += " At today's load, it does not recover from a short overload.";
         }
-        if capacity.verdict() == Verdict::Inconclusive {
-            headline += SEE_BELOW;
-            if capacity.conditions.is_empty() && !capacity.stopped_early {
-                notes.push(format!("Inconclusive: {}.", doubt(capacity, is_metastable_today)));
-            }
+
+        let mut doubt = capacity
+            .conditions
+            .first()
+            .map(|condition| Doubt { reason: condition.message.clone(), advice: condition.help.clone() });
+        if capacity.verdict() == Verdict::Inconclusive && doubt.is_none() && !capacity.stopped_early {
+            let other = other_doubt(capacity, is_metastable_today);
+            notes.push(format!("Inconclusive: {}; {}.", other.reason, other.advice));
+            doubt = Some(other);
         }
+
         CapacitySummary {
             scenario: capacity.scenario.clone(),
             headline,
@@ -102,11 +123,13 @@ impl CapacitySummary {
             facts,
             options,
             notes,
+            doubt,
         }
     }
 
     pub(super) fn text(&self, width: usize) -> String {
-        let mut text = paragraph("", &format!("{}: {}", self.scenario, self.headline), width) + "\n";
+        let see_below = if self.verdict == Verdict::Inconclusive { SEE_BELOW } else { "" };
+        let mut text = paragraph("", &format!("{}: {}{see_below}", self.scenario, self.headline), width) + "\n";
         let mut previous = "";
         for (label, fact) in &self.facts {
             let shown = if std::mem::replace(&mut previous, label) == *label { "" } else { label };
@@ -124,24 +147,24 @@ impl CapacitySummary {
 
     /// The first screen of the report. `scenario` is the file and the options in the command of the next step.
     pub(super) fn answer(&self, capacity: &Capacity, scenario: &str) -> Answer {
-        let mut answer = Answer::of(self.verdict, self.headline.trim_end_matches(SEE_BELOW));
-        let doubt = self.notes.iter().find_map(|note| note.strip_prefix("Inconclusive: "));
-        let (reason, advice) = doubt.map(|doubt| doubt.rsplit_once("; ").unwrap_or((doubt, ""))).unzip();
-        reason.iter().for_each(|reason| answer.reason("Not a pass, because", reason));
+        let mut answer = Answer::of(self.verdict, &self.headline);
+        if let Some(doubt) = &self.doubt {
+            answer.reason("Not a pass, because", &doubt.reason);
+        }
+
         let is_metastable = capacity.recovery.as_ref().is_some_and(|own| own.is_metastable);
-        let is_key =
-            |label: &str| ["Change", "Root cause", "Fails first", "Bottleneck", "Widest unknown"].contains(&label);
+        let is_key = |label: &str| [CHANGE, ROOT_CAUSE, FAILS_FIRST, BOTTLENECK, WIDEST_UNKNOWN].contains(&label);
         let mut facts = Vec::from_iter(
-            self.facts.iter().filter(|(label, _)| is_key(label) || (is_metastable && *label == "Recovery limit")),
+            self.facts.iter().filter(|(label, _)| is_key(label) || (is_metastable && *label == RECOVERY_LIMIT)),
         );
-        facts.dedup_by(|next, kept| next.0 == "Fails first" && kept.0 == next.0);
+        facts.dedup_by(|next, kept| next.0 == FAILS_FIRST && kept.0 == next.0);
         facts.into_iter().for_each(|(label, text)| answer.reason(label, text));
         answer.number("Today's load", &rate(capacity.rate), "");
         capacity.max_rate.iter().for_each(|limit| answer.number("Limit", &rate(*limit), "at today's sizes"));
         capacity
             .recovery
             .iter()
-            .for_each(|own| answer.number("Recovery limit", &rate(own.max_rate), "after an overload"));
+            .for_each(|own| answer.number(RECOVERY_LIMIT, &rate(own.max_rate), "after an overload"));
         capacity.sizing.iter().for_each(|sizing| answer.number("Target load", &rate(sizing.rate), ""));
         let sizing = |load: &str| format!("gameday capacity {scenario} --for {load}");
         match (&capacity.sizing, self.verdict) {
@@ -149,7 +172,8 @@ impl CapacitySummary {
                 answer.next("Apply these sizes:", &self.options.join(" "))
             }
             (_, Verdict::Inconclusive) => {
-                let advice = advice.filter(|own| !own.is_empty()).unwrap_or("resolve the reason above");
+                let advice = self.doubt.as_ref().map(|doubt| doubt.advice.as_str());
+                let advice = advice.filter(|advice| !advice.is_empty()).unwrap_or("resolve the reason above");
                 answer.next(&format!("First {advice}. Then search again."), "")
             }
             (Some(_), Verdict::Pass) => answer.next("Keep today's sizes.", ""),
@@ -173,18 +197,21 @@ impl CapacitySummary {
 }
 
 /// Why the answer is inconclusive although no condition is, and what would decide it.
-fn doubt(capacity: &Capacity, is_metastable_today: bool) -> &'static str {
-    match capacity.status {
-        _ if is_metastable_today => {
-            "one burst of traffic would cause a lasting outage; limit retries or queues until the recovery limit is above \
-             today's load"
-        }
+fn other_doubt(capacity: &Capacity, is_metastable_today: bool) -> Doubt {
+    let (reason, advice) = match capacity.status {
+        _ if is_metastable_today => (
+            "one burst of traffic would cause a lasting outage",
+            "limit retries or queues until the recovery limit is above today's load",
+        ),
         _ if capacity.widest_unknown.is_some() && capacity.is_rate_in_range() => {
-            "today's load lies within the range of the limit; measure the widest unknown"
+            ("today's load lies within the range of the limit", "measure the widest unknown")
         }
-        Status::PassesAtEveryLoad if capacity.sizing.is_none() => "no limit was found; add the one that the system has",
-        _ => "no run at this load passes clearly; use a longer run or more replications",
-    }
+        Status::PassesAtEveryLoad if capacity.sizing.is_none() => {
+            ("no limit was found", "add the one that the system has")
+        }
+        _ => ("no run at this load passes clearly", "use a longer run or more replications"),
+    };
+    Doubt { reason: reason.to_owned(), advice: advice.to_owned() }
 }
 
 fn number(value: f64) -> String {
