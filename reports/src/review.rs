@@ -3,6 +3,8 @@
 
 mod sarif;
 
+use sim_core::results::Verdict;
+
 use crate::format::printable;
 use crate::junit::attribute;
 use crate::terminal::paragraph;
@@ -18,7 +20,10 @@ const DETAILS_MAX: usize = 6;
 pub struct Report {
     /// The subcommand that made the report.
     pub(crate) command: &'static str,
+    /// The verdict in a few words.
     pub(crate) verdict: &'static str,
+    /// The verdict that sets the colour of the page.
+    pub(crate) colour: Verdict,
     pub(crate) summary: String,
     /// The headings of the table of before and after, and then its rows.
     pub(crate) table: Vec<[String; 4]>,
@@ -46,14 +51,29 @@ pub struct Section {
 pub struct Entry {
     pub(crate) place: String,
     pub(crate) text: String,
-    /// The details, each with the command that reproduces it.
-    pub(crate) details: Vec<(String, Option<String>)>,
+    pub(crate) details: Vec<Detail>,
     /// The lines of a diff.
     pub(crate) diff: Vec<String>,
     /// The file and line, for tools.
     location: Option<(String, Option<u64>)>,
     /// The kind of finding and its id, for tools.
     identity: Option<(&'static str, String)>,
+}
+
+/// A remark on an [`Entry`].
+#[derive(Clone, Debug)]
+pub(crate) struct Detail {
+    pub(crate) label: Option<&'static str>,
+    pub(crate) text: String,
+    /// The command that reproduces it.
+    pub(crate) command: Option<String>,
+}
+
+impl Detail {
+    /// The text after its label.
+    pub(crate) fn sentence(&self) -> String {
+        self.label.map_or_else(|| self.text.clone(), |label| format!("{label}: {}", self.text))
+    }
 }
 
 /// The result of a test case.
@@ -105,7 +125,15 @@ impl Entry {
     /// Adds `detail`, if there is one, with the command that reproduces it.
     #[must_use]
     pub fn with(mut self, detail: Option<String>, command: Option<String>) -> Entry {
-        self.details.extend(detail.map(|text| (printable(&text).to_string(), command)));
+        self.details.extend(detail.map(|text| Detail { label: None, text: printable(&text), command }));
+        self
+    }
+
+    /// Adds `detail`, if there is one, after a `label` such as "Remedy".
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_labelled(mut self, label: &'static str, detail: Option<String>) -> Entry {
+        self.details.extend(detail.map(|text| Detail { label: Some(label), text: printable(&text), command: None }));
         self
     }
 }
@@ -147,6 +175,7 @@ impl Report {
         Report {
             command: "review",
             verdict,
+            colour: Verdict::Inconclusive,
             summary: printable(summary).to_string(),
             table: Vec::new(),
             sections,
@@ -162,6 +191,13 @@ impl Report {
     #[must_use]
     pub fn of_command(self, command: &'static str) -> Report {
         Report { command, ..self }
+    }
+
+    /// Sets the verdict that gives the page its colour.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn coloured(self, colour: Verdict) -> Report {
+        Report { colour, ..self }
     }
 
     /// Adds a table whose last two columns are the harm before and after. Each row has its cells and those two as fractions.
@@ -222,10 +258,14 @@ impl Report {
                     &if place.is_empty() { statement.clone() } else { format!("{place}: {statement}") },
                     width,
                 );
-                for (index, (detail, command)) in details.iter().enumerate() {
-                    text += &paragraph("    - ", detail, width);
+                for (index, detail) in details.iter().enumerate() {
+                    text += &paragraph("    - ", &detail.sentence(), width);
                     text.extend(
-                        command.iter().filter(|_| is_whole || index == 0).map(|command| format!("      {command}\n")),
+                        detail
+                            .command
+                            .iter()
+                            .filter(|_| is_whole || index == 0)
+                            .map(|command| format!("      {command}\n")),
                     );
                 }
                 text.extend(diff.iter().map(|line| format!("      {line}\n")));
@@ -245,9 +285,9 @@ impl Report {
             let (entries, more) = section.first(ENTRIES_MAX.1);
             for Entry { place, text: statement, details, diff, .. } in entries {
                 text += &format!("- {}\n", [code(place), prose(statement)].join(" ").trim());
-                for (detail, command) in details.iter().take(DETAILS_MAX) {
-                    text += &format!("  - {}\n", prose(detail));
-                    text.extend(command.iter().map(|command| format!("    - Reproduce: {}\n", code(command))));
+                for detail in details.iter().take(DETAILS_MAX) {
+                    text += &format!("  - {}\n", prose(&detail.sentence()));
+                    text.extend(detail.command.iter().map(|command| format!("    - Reproduce: {}\n", code(command))));
                 }
                 text.extend(
                     (details.len() > DETAILS_MAX).then(|| format!("  - and {} more\n", details.len() - DETAILS_MAX)),

@@ -85,16 +85,19 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
         let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
         console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
     }
-    let verdict = match review.verdict {
-        Verdict::Regression => results::Verdict::Fail,
-        Verdict::NoRegression => results::Verdict::Pass,
-        _ => results::Verdict::Inconclusive,
-    };
-    Ok(match FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict, Exit::Regression) {
+    Ok(match FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict(&review), Exit::Regression) {
         _ if interrupt::is_requested() => Exit::Interrupted,
         Exit::Pass if review.stopped_early => Exit::Failure,
         exit => exit,
     })
+}
+
+fn verdict(review: &Review) -> results::Verdict {
+    match review.verdict {
+        Verdict::Regression => results::Verdict::Fail,
+        Verdict::NoRegression => results::Verdict::Pass,
+        _ => results::Verdict::Inconclusive,
+    }
 }
 
 /// Opens the results folder, which keeps the completed runs.

@@ -35,21 +35,15 @@ pub(crate) fn review(report: &Report) -> String {
 }
 
 fn answer(report: &Report) -> Answer {
-    let verdict = match report.verdict {
-        "regression" | "weak points" => Verdict::Fail,
-        "inconclusive" => Verdict::Inconclusive,
-        _ => Verdict::Pass,
-    };
+    let verdict = report.colour;
     let [label, headline] = [report.verdict, &report.summary].map(format::capitalised);
     let mut answer = Answer::new(verdict, &label, &headline);
     let level = if verdict == Verdict::Fail { "error" } else { "warning" };
     let deciding = report.sections.iter().find(|section| verdict != Verdict::Pass && section.level == Some(level));
     if let Some(first) = deciding.map(|section| &section.entries[0]).filter(|first| !headline.contains(&first.text)) {
         answer.reason(if first.place.is_empty() { "Cause" } else { &first.place }, &first.text);
-        for (detail, _) in first.details.iter().take(2) {
-            let (label, text) =
-                detail.split_once(": ").filter(|(label, _)| !label.contains(' ')).unwrap_or(("Effect", detail));
-            answer.reason(label, text);
+        for detail in first.details.iter().take(2) {
+            answer.reason(detail.label.unwrap_or("Effect"), &detail.text);
         }
     }
     report.numbers.iter().for_each(|(label, count)| answer.number(label, &format::count(*count as f64), ""));
@@ -107,11 +101,32 @@ fn entry(entry: &Entry) -> Markup {
         }
         @if !entry.details.is_empty() {
             ul.details {
-                @for (text, command) in &entry.details {
-                    li { (text) (parts::command(command.as_deref().unwrap_or_default())) }
+                @for detail in &entry.details {
+                    li { (detail.sentence()) (parts::command(detail.command.as_deref().unwrap_or_default())) }
                 }
             }
         }
         (parts::preformatted(&entry.diff.join("\n")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::review::Section;
+
+    #[test]
+    fn the_answer_takes_its_colour_and_labels_from_the_report_and_not_from_its_words() {
+        let entry = Entry::new("", "web is slower")
+            .with(Some("db: 5 failed requests".to_owned()), None)
+            .with_labelled("Remedy", Some("revert it".to_owned()));
+        let sections = vec![Section::new("Worse", vec![entry]).at_level("error")];
+        let report = Report::new(("worse", "see below."), sections, Vec::new()).coloured(Verdict::Fail);
+
+        let answer = answer(&report);
+        let reasons = Vec::from_iter(answer.reasons.iter().map(|(label, text)| (label.as_str(), text.as_str())));
+        assert_eq!(answer.verdict, Verdict::Fail);
+        assert_eq!(reasons, [("Cause", "web is slower"), ("Effect", "db: 5 failed requests"), ("Remedy", "revert it")]);
+        assert!(report.text(80, true).contains("- Remedy: revert it"));
     }
 }

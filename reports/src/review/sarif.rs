@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{Entry, Report};
+use super::{Detail, Entry, Report};
 
 impl Report {
     /// The report as a SARIF log.
@@ -38,8 +38,8 @@ impl Report {
 }
 
 fn message(entry: &Entry) -> String {
-    let details = entry.details.iter().map(|(text, _)| text.as_str());
-    Vec::from_iter([entry.text.as_str()].into_iter().chain(details)).join("\n")
+    let details = entry.details.iter().map(Detail::sentence);
+    Vec::from_iter([entry.text.clone()].into_iter().chain(details)).join("\n")
 }
 
 fn result(entry: &Entry, (rule, id): (&str, &str), level: &str) -> Value {

@@ -73,7 +73,7 @@ pub(super) fn report(outcome: &Outcome, (commands, apply): (&[Option<String>], &
         _ => audit.doubts.iter().map(|doubt| ("not audited".to_owned(), Case::Inconclusive(doubt.clone()))).collect(),
     };
     let numbers = vec![("Services", names.len()), ("Weak points", open.len()), ("With a tested remedy", patched)];
-    let report = Report::new((verdict, &summary), sections, cases).of_command("audit");
+    let report = Report::new((verdict, &summary), sections, cases).of_command("audit").coloured(outcome.verdict());
     report.with_table(HEADINGS, open.iter().map(row).collect()).with_answer(numbers, next)
 }
 
@@ -88,7 +88,7 @@ fn entry(point: &WeakPoint, command: &Option<String>) -> Entry {
             .lines()
             .filter(|line| !["diff --git", "--- ", "new file"].iter().any(|own| line.starts_with(own)));
         entry = entry
-            .with(Some(tested(effect, remedy)), None)
+            .with_labelled("Remedy", Some(tested(effect, remedy)))
             .with(remedy.confirm.map(str::to_owned), None)
             .with_diff(hunks);
         let by_hand = match remedy.overrides.is_empty() {
@@ -98,7 +98,7 @@ fn entry(point: &WeakPoint, command: &Option<String>) -> Entry {
         entry = entry.with((!remedy.is_patch).then_some(by_hand), None);
     }
     entry = entry.with(point.no_remedy.as_ref().map(|reason| format!("No remedy. {reason}")), None);
-    entry.with(Some(format!("Id: {}", point.id)), None)
+    entry.with_labelled("Id", Some(point.id.clone()))
 }
 
 fn harm(Exposure { description, measure, is_share, before, requests, .. }: &Exposure) -> String {
@@ -114,7 +114,7 @@ fn tested(effect: &Exposure, remedy: &TestedRemedy) -> String {
     let kinds = Vec::from_iter(remedy.needs.iter().filter_map(|id| id.rsplit('/').next()));
     let needs = if kinds.is_empty() { String::new() } else { format!(" with the remedy of {}", kinds.join(" and ")) };
     let after = amount(remedy.after, effect.is_share, effect.requests);
-    format!("Remedy: {} Tested{needs}: {after}. {}", remedy.action, cost(&remedy.cost))
+    format!("{} Tested{needs}: {after}. {}", remedy.action, cost(&remedy.cost))
 }
 
 fn notes(outcome: &Outcome, others: &[Target]) -> Vec<String> {

@@ -58,6 +58,7 @@ pub(super) fn report(review: &Review, commands: &[String]) -> Report {
     };
     let rows = review.findings.iter().filter(|own| is_first(review, own));
     Report::new((verdict, &summary), sections.into(), cases(review))
+        .coloured(super::verdict(review))
         .with_table(HEADINGS, rows.map(row).collect())
         .with_answer(numbers(review), next_step(review, commands))
 }
@@ -222,9 +223,7 @@ fn mistakes(review: &Review) -> Vec<Entry> {
 }
 
 fn accepted(review: &Review) -> Vec<Entry> {
-    let one = |own: &ReviewedChange| {
-        Some(entry(own, "accepted").with(Some(format!("Reason: {}", own.accepted.as_ref()?)), None))
-    };
+    let one = |own: &ReviewedChange| Some(entry(own, "accepted").with_labelled("Reason", Some(own.accepted.clone()?)));
     review.changes.iter().filter_map(one).collect()
 }
 
@@ -262,7 +261,7 @@ fn result(finding: &Finding) -> String {
     let Finding { description, measure, is_share, .. } = finding;
     let [before, after] = [finding.base, finding.head].map(|value| amount(value, *is_share, None));
     match is_share {
-        true => format!("If {description}, {measure} in {after} (before: {}).", before.trim_end_matches(" of runs")),
+        true => format!("If {description}, {measure} in {after} (before: {:.0}%).", 100.0 * finding.base),
         false => format!("If {description}: {after} {measure} per run (before: {before})."),
     }
 }
@@ -284,7 +283,7 @@ fn findings(review: &Review, commands: &[String], effect: Effect) -> Vec<Entry> 
                 .map_or_else(unknown, |own| entry(own, "regression"))
                 .with(Some(result(finding)), Some(command.clone()));
             if effect != Effect::Better {
-                own = own.with(finding.cause.as_ref().map(|cause| format!("Reason: {cause}.")), None);
+                own = own.with_labelled("Reason", finding.cause.as_ref().map(|cause| format!("{cause}.")));
             }
             if effect == Effect::Worse {
                 let what = if finding.changes.len() > 1 {
@@ -292,10 +291,11 @@ fn findings(review: &Review, commands: &[String], effect: Effect) -> Vec<Entry> 
                 } else {
                     "this change"
                 };
-                let remedy = |value| {
-                    format!("Remedy: revert {what}. Tested: {}.", amount(value, finding.is_share, finding.requests))
-                };
-                own = own.with(finding.reverted.map(remedy), None).with(change.and_then(how_to_accept), None);
+                let remedy =
+                    |value| format!("revert {what}. Tested: {}.", amount(value, finding.is_share, finding.requests));
+                own = own
+                    .with_labelled("Remedy", finding.reverted.map(remedy))
+                    .with(change.and_then(how_to_accept), None);
             }
             entries.push(own);
         }
