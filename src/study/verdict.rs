@@ -19,8 +19,8 @@ pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
     /// Why the study has that verdict, as a clause.
     reason: String,
-    /// A sentence for each rejected configuration.
-    rejected: Vec<String>,
+    /// The index of each rejected configuration, and a sentence about it.
+    rejected: Vec<(usize, String)>,
     assessments: Vec<Option<Assessment>>,
     answer: Answer,
     varies_demands: bool,
@@ -61,7 +61,7 @@ impl StudyVerdict {
             let missed = found.checks().iter().filter(|own| !own.expects_harm && !own.is_acceptable());
             let missed: Vec<_> = missed.map(|own| own.check.clone()).collect();
             let objections: Vec<_> = found.objections().map(|(condition, ..)| condition.clone()).collect();
-            Some(format!("{}: {}.", label(point), reports::verdict::reasons(&missed, &objections).first()?))
+            Some((point, format!("{}: {}.", label(point), reports::verdict::reasons(&missed, &objections).first()?)))
         };
         let rejected = assessed.points.iter().enumerate().filter_map(rejection).collect();
         StudyVerdict {
@@ -86,7 +86,8 @@ impl StudyVerdict {
 
     fn listed(&self) -> impl Iterator<Item = String> {
         let more = self.rejected.len().saturating_sub(LISTED_MAX);
-        self.rejected.iter().take(LISTED_MAX).cloned().chain((more > 0).then(|| format!("{more} more.")))
+        let sentences = self.rejected.iter().take(LISTED_MAX).map(|(_, sentence)| sentence.clone());
+        sentences.chain((more > 0).then(|| format!("{more} more.")))
     }
 
     /// The rejected configurations and the verdict, for a terminal.
@@ -143,9 +144,10 @@ impl StudyVerdict {
             }
         };
         let deciding = self.assessments.get(self.deciding()).and_then(Option::as_ref);
-        let prefix = deciding.map(|_| format!("{}: ", reports::configuration_label(results, self.deciding())));
-        let rejected = prefix.and_then(|prefix| self.rejected.iter().find(|own| own.starts_with(&prefix)));
-        rejected.or(self.rejected.first()).iter().for_each(|sentence| answer.reason("Not passing", sentence));
+        let rejected = self.rejected.iter().find(|(point, _)| *point == self.deciding());
+        if let Some((_, sentence)) = rejected.or(self.rejected.first()) {
+            answer.reason("Not passing", sentence);
+        }
         let facts = deciding.map(incident_facts).unwrap_or_default();
         facts.iter().for_each(|(label, text)| answer.reason(label, text));
         if self.verdict != Verdict::Pass && self.has_checks() && !results.winners.is_empty() {

@@ -148,7 +148,6 @@ impl Gate {
     }
 
     pub(super) fn warn(&mut self, text: String) {
-        let text = format!("Warning: {text}.");
         if !self.warnings.contains(&text) {
             self.warnings.push(text);
         }
@@ -186,19 +185,23 @@ impl Gate {
 
     /// The first warning, without its label.
     pub(super) fn warning(&self) -> Option<&str> {
-        self.warnings.first()?.strip_prefix("Warning: ")
+        self.warnings.first().map(String::as_str)
+    }
+
+    fn warning_sentences(&self) -> impl Iterator<Item = String> {
+        self.warnings.iter().map(|text| format!("Warning: {text}."))
     }
 
     /// The warnings, followed by every finding as a sentence.
     pub(super) fn sentences(&self) -> Vec<String> {
         let findings = self.findings().map(|finding| format!("{}: {}.", label(finding.change), finding.text));
-        self.warnings.iter().cloned().chain(findings).collect()
+        self.warning_sentences().chain(findings).collect()
     }
 
     /// Formats the terminal output: the headline and warnings, then the metric summary `study`, then the changes in
     /// checks and harm.
     pub(super) fn terminal(&self, study: &str, width: usize) -> String {
-        let opening = self.headline().into_iter().chain(self.warnings.iter().cloned());
+        let opening = self.headline().into_iter().chain(self.warning_sentences());
         let opening: String = opening.map(|text| paragraph("", &text, width)).collect();
         let section = |heading: &str, findings: &[Finding]| {
             let indent = findings.iter().map(|finding| label(finding.change).len()).max().unwrap_or(0);

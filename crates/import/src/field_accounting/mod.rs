@@ -101,17 +101,25 @@ impl Omission {
     }
 }
 
-impl fmt::Display for Omission {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.location, [self.kind.as_str(), &self.name].join(" ").trim())?;
+impl Omission {
+    /// The object, field, value and reason, without the location.
+    #[doc(hidden)]
+    pub fn message(&self) -> String {
+        let mut message = [self.kind.as_str(), &self.name].join(" ").trim().to_owned();
         for (before, part, after) in
             [(": ", Some(&self.field), ""), (" = ", self.value.as_ref(), ""), (" (", self.reason.as_ref(), ")")]
         {
             if let Some(part) = part.filter(|part| !part.is_empty()) {
-                write!(f, "{before}{part}{after}")?;
+                message.extend([before, part, after]);
             }
         }
-        Ok(())
+        message
+    }
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.location, self.message())
     }
 }
 

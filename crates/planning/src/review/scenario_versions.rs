@@ -65,8 +65,7 @@ impl Flaw {
     }
 
     fn from_omission(omission: &Omission) -> Flaw {
-        let text = omission.to_string();
-        let message = text.strip_prefix(&format!("{}: ", omission.location)).unwrap_or(&text).to_owned();
+        let message = omission.message();
         let field: String = omission.field.split(['[', ']']).step_by(2).collect();
         Flaw {
             kind: format!("{} {field}", omission.kind),
