@@ -62,7 +62,7 @@ fn message(document: &Document, diagnostic: &Diagnostic, is_own: bool) -> Value 
         "code": code.to_string(),
         "source": "gameday",
         "message": text,
-        "data": { "replacement": replacement(diagnostic).filter(|_| is_own) },
+        "data": { "replacement": diagnostic.replacement().filter(|_| is_own) },
     })
 }
 
@@ -70,21 +70,6 @@ fn span(document: &Document, diagnostic: &Diagnostic) -> Option<Range<usize>> {
     let (start, line) = document.line(diagnostic.line? as usize - 1);
     let column = line.char_indices().nth(diagnostic.column? as usize - 1).map_or(line.len(), |(at, _)| at);
     Some(start + column..start + column + diagnostic.underlined()?.len())
-}
-
-/// The text that the diagnostic suggests in place of what it underlines.
-fn replacement(diagnostic: &Diagnostic) -> Option<String> {
-    let underlined = diagnostic.underlined()?;
-    if diagnostic.message.starts_with("missing comma") {
-        return Some(",".to_owned());
-    }
-    let (near, _) = diagnostic.help.as_ref()?.strip_prefix("did you mean `")?.split_once('`')?;
-    // The misspelt name may be only a part of a string, as in "web/get".
-    let named = diagnostic.message.split(['`', '"']).skip(1).step_by(2);
-    let wrong = named.filter(|name| !name.is_empty() && underlined.contains(name)).last()?;
-    let (before, after) =
-        underlined.rsplit_once(wrong).filter(|(before, _)| before.ends_with('/')).or(underlined.split_once(wrong))?;
-    Some(format!("{before}{near}{after}"))
 }
 
 /// The quick fixes for `diagnostics`, which the editor has sent back.
@@ -100,4 +85,34 @@ pub(crate) fn fixes(document: &Document, diagnostics: &Value) -> Value {
         }))
     };
     diagnostics.as_array().into_iter().flatten().filter_map(fix).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHOP: &str = r#"Scenario(name: "Shop", duration: "1min", params: { "load": "5/s" },
+        services: { "web": (replicas: 2, balancer: Random, endpoints: { "get": [Work("1ms")] }) },
+        workloads: { "users": (to: "web/get", rate: Param("load")) },
+        expect: [(metric: "web.latency.p99", below: "1s")])"#;
+
+    #[test]
+    fn a_misspelt_name_and_a_missing_comma_have_a_replacement() {
+        for (right, wrong, replacement) in [
+            ("replicas", "replcas", Some("replicas")),
+            ("Random", "Rendom", Some("Random")),
+            ("web/get", "wep/get", Some(r#""web/get""#)),
+            ("web/get", "web/gte", Some(r#""web/get""#)),
+            ("web.latency.p99", "wep.latency.p99", Some(r#""web.latency.p99""#)),
+            ("web.latency.p99", "web.latncy.p99", Some(r#""web.latency.p99""#)),
+            (r#""Shop","#, r#""Shop""#, Some(",")),
+            ("replicas", "unrelated", None),
+        ] {
+            let source = Source::new("shop.ron", SHOP.replace(right, wrong));
+            let library = Library { built_in: &[], unsaved: &[] };
+            let source = source.composed_in(Path::new(""), &library).map_err(Diagnostics::from);
+            let errors = source.and_then(|source| gameday_analysis::check_combinations(&source, Path::new("")));
+            assert_eq!(errors.unwrap_err().0[0].replacement(), replacement, "{wrong}");
+        }
+    }
 }

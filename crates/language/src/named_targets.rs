@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use gameday_syntax::outline::{Body, Kind, Node};
+use gameday_syntax::suggest::Suggestion;
 use gameday_syntax::tree::Item;
 
 use crate::extensions::Extensions;
 use crate::schema::{Scenario, Target};
-use crate::text::{Code, Outline, Problem, Source, did_you_mean};
+use crate::text::{Code, Outline, Problem, Source};
 
 /// One name in a target.
 struct Name {
@@ -68,12 +69,14 @@ pub(crate) fn resolve(scenario: &mut Scenario, extensions: &Extensions, source: 
         };
         let fits = |own: &Target| target.region.is_none() || own.region.is_none() || target.region == own.region;
         let Some((_, found)) = known.iter().find(|(known, own)| *known == name && fits(own)) else {
-            let help = match known.is_empty() {
-                true => "name the nodes in the `names` of their pool, or use a number".to_owned(),
-                false => did_you_mean(&name, known.iter().map(|(name, _)| name.as_str())),
+            let suggestion = match known.is_empty() {
+                true => Suggestion::plain("name the nodes in the `names` of their pool, or use a number"),
+                false => Suggestion::for_name(&name, known.iter().map(|(name, _)| name.as_str())),
             };
             let path = format!("{section}[{index}].{side}.{kind}");
-            problems.push(Problem::new(Code::UnknownReference, path, format!("unknown {kind} {name:?}")).help(help));
+            problems.push(
+                Problem::new(Code::UnknownReference, path, format!("unknown {kind} {name:?}")).suggest(suggestion),
+            );
             continue;
         };
         (target.node, target.zone) = (found.node.or(target.node), found.zone.or(target.zone));

@@ -10,6 +10,7 @@ use crate::codes::Code;
 use crate::outline::Outline;
 use crate::path::Path;
 use crate::source::Source;
+use crate::suggest::{Correction, Suggestion};
 
 /// The severity in JSON output, for consumers that combine diagnostics from several tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -47,6 +48,8 @@ pub struct Diagnostic {
 struct Excerpt {
     line: String,
     marked: Range<usize>,
+    /// The text that the diagnostic suggests in place of the underlined bytes.
+    replacement: Option<String>,
 }
 
 /// A position in a source file: the byte range `span` within the file's `text`.
@@ -90,7 +93,7 @@ impl Diagnostic {
         Diagnostic {
             line: count(1 + text[..line_start].matches('\n').count()),
             column: count(1 + line[..start].chars().count()),
-            excerpt: Some(Box::new(Excerpt { line: line.to_owned(), marked })),
+            excerpt: Some(Box::new(Excerpt { line: line.to_owned(), marked, replacement: None })),
             ..Diagnostic::new(code, file, message)
         }
     }
@@ -108,6 +111,14 @@ impl Diagnostic {
             help: problem.help.clone(),
             ..Diagnostic::at(problem.code, source.place(span), problem.message.clone())
         }
+        .corrected_by(problem.correction.as_deref())
+    }
+
+    pub(crate) fn corrected_by(mut self, correction: Option<&Correction>) -> Diagnostic {
+        if let (Some(excerpt), Some(correction)) = (&mut self.excerpt, correction) {
+            excerpt.replacement = correction.apply(&excerpt.line[excerpt.marked.clone()]);
+        }
+        self
     }
 
     /// Adds a suggested fix.
@@ -126,6 +137,12 @@ impl Diagnostic {
     #[doc(hidden)]
     pub fn underlined(&self) -> Option<&str> {
         self.excerpt.as_ref().map(|excerpt| &excerpt.line[excerpt.marked.clone()])
+    }
+
+    /// The text that the diagnostic suggests in place of what it [underlines](Diagnostic::underlined).
+    #[doc(hidden)]
+    pub fn replacement(&self) -> Option<&str> {
+        self.excerpt.as_ref()?.replacement.as_deref()
     }
 
     /// Renders the diagnostic for a terminal, without a final line break. The text has ANSI escape codes if `color` is
@@ -168,18 +185,28 @@ pub struct Problem {
     pub message: String,
     /// A suggested fix.
     pub help: Option<String>,
+    /// The edit that `help` proposes. It is boxed, so that a `Result` with a problem stays small.
+    #[doc(hidden)]
+    pub correction: Option<Box<Correction>>,
 }
 
 impl Problem {
     /// An error about the value at `path`.
     pub fn new(code: Code, path: impl Into<String>, message: impl Into<String>) -> Problem {
-        Problem { code, path: path.into(), span: None, message: message.into(), help: None }
+        Problem { code, path: path.into(), span: None, message: message.into(), help: None, correction: None }
     }
 
     /// Adds a suggested fix.
     #[must_use]
     pub fn help(self, help: impl Into<String>) -> Problem {
         Problem { help: Some(help.into()), ..self }
+    }
+
+    /// Adds the help and the correction of `suggestion`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn suggest(self, suggestion: Suggestion) -> Problem {
+        Problem { help: Some(suggestion.help), correction: suggestion.correction.map(Box::new), ..self }
     }
 }
 

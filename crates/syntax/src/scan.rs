@@ -11,6 +11,7 @@ use crate::codes::Code;
 use crate::diagnostic::Problem;
 use crate::outline::{Body, Entry, Group, Kind, Node, is_identifier, shortened};
 use crate::path::quoted;
+use crate::suggest::Correction;
 
 /// The maximum bracket depth. Deeper nesting is rejected before the deserializer recurses into it.
 pub const NESTING_MAX: usize = 64;
@@ -375,7 +376,8 @@ impl<'a> Scanner<'a> {
             Kind::Group(_) => &word[word.len() - 1..],
             _ => word,
         };
-        syntax_error(here, format!("missing comma after `{}`", shortened(after)))
+        let problem = syntax_error(here, format!("missing comma after `{}`", shortened(after)));
+        Problem { correction: Some(Box::new(Correction::Comma)), ..problem }
     }
 
     /// Pairs keys with values. Rejects duplicate keys, which RON would accept.

@@ -44,28 +44,85 @@ pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         .map(|(_, candidate)| candidate)
 }
 
-/// A help line for an unknown variant or field, with a hint if that feature is configured elsewhere.
-pub fn unknown_name_help<'a>(name: &str, known: impl IntoIterator<Item = &'a str> + Clone) -> String {
-    let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
-    let elsewhere = ELSEWHERE.iter().find(|(parts, _)| parts.iter().any(|part| plain.contains(part)));
-    match elsewhere.filter(|_| closest(name, known.clone()).is_none()) {
-        Some((_, instead)) => format!("{instead}; {}", did_you_mean(name, known)),
-        None => did_you_mean(name, known),
+/// An edit of the text that a diagnostic underlines, which an editor can make.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Correction {
+    /// Writes a comma.
+    Comma,
+    /// Replaces a misspelt name.
+    Rename {
+        /// The name as it is written.
+        wrong: String,
+        /// The known name that is closest to it.
+        right: String,
+    },
+}
+
+impl Correction {
+    /// The text in place of `underlined`. `None` if that does not have the misspelt name.
+    pub(crate) fn apply(&self, underlined: &str) -> Option<String> {
+        let Correction::Rename { wrong, right } = self else { return Some(",".to_owned()) };
+
+        // The misspelt name may be only a part of a string, as in "web/get".
+        let after_slash = underlined.rsplit_once(wrong).filter(|(before, _)| before.ends_with('/'));
+        let (before, after) = after_slash.or(underlined.split_once(wrong)).filter(|_| !wrong.is_empty())?;
+        Some(format!("{before}{right}{after}"))
+    }
+}
+
+/// The help for a mistake, and its correction if there is an obvious one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Suggestion {
+    /// The help line.
+    pub help: String,
+    /// The edit that the help line proposes.
+    pub correction: Option<Correction>,
+}
+
+impl Suggestion {
+    /// The suggestion for an unknown `name`: the closest of the `known` names, and a list of them.
+    pub fn for_name<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Suggestion {
+        let known: Vec<&str> = known.into_iter().collect();
+        let mut list = known.iter().take(LISTED_MAX).copied().collect::<Vec<_>>().join(", ");
+        if known.len() > LISTED_MAX {
+            list.push_str(", …");
+        }
+
+        match closest(name, known.iter().copied()) {
+            Some(near) => Suggestion::rename(name, near, &format!(" (known: {list})")),
+            None if known.is_empty() => Suggestion::plain("none are defined"),
+            None => Suggestion::plain(format!("known: {list}")),
+        }
+    }
+
+    /// The suggestion for an unknown variant or field, with a hint if that feature is configured elsewhere.
+    pub fn for_setting<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Suggestion {
+        let suggestion = Suggestion::for_name(name, known);
+        let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
+        let elsewhere = ELSEWHERE.iter().find(|(parts, _)| parts.iter().any(|part| plain.contains(part)));
+
+        match elsewhere.filter(|_| suggestion.correction.is_none()) {
+            Some((_, instead)) => Suggestion::plain(format!("{instead}; {}", suggestion.help)),
+            None => suggestion,
+        }
+    }
+
+    /// Suggests the name `right` in place of `wrong`. The help line ends with `remark`.
+    pub fn rename(wrong: &str, right: &str, remark: &str) -> Suggestion {
+        let correction = Correction::Rename { wrong: wrong.to_owned(), right: right.to_owned() };
+        Suggestion { help: format!("did you mean `{right}`?{remark}"), correction: Some(correction) }
+    }
+
+    /// A help line without a correction.
+    pub fn plain(help: impl Into<String>) -> Suggestion {
+        Suggestion { help: help.into(), correction: None }
     }
 }
 
 /// A help line for an unknown `name`: ``did you mean `timeout`? (known: name, workers, timeout)``.
 pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    let known: Vec<&str> = known.into_iter().collect();
-    let mut list = known.iter().take(LISTED_MAX).copied().collect::<Vec<_>>().join(", ");
-    if known.len() > LISTED_MAX {
-        list.push_str(", …");
-    }
-    match closest(name, known.iter().copied()) {
-        Some(near) => format!("did you mean `{near}`? (known: {list})"),
-        None if known.is_empty() => "none are defined".to_owned(),
-        None => format!("known: {list}"),
-    }
+    Suggestion::for_name(name, known).help
 }
 
 #[cfg(test)]
@@ -91,7 +148,7 @@ mod tests {
             ("Rerty", "did you mean `Retry`? (known: Timeout, Retry)"),
             ("Patience", "known: Timeout, Retry"),
         ] {
-            assert_eq!(unknown_name_help(name, known), help);
+            assert_eq!(Suggestion::for_setting(name, known).help, help);
         }
     }
 }

@@ -33,14 +33,14 @@ fn validate_metric_check<'a>(
 ) -> Option<Problem> {
     let unit = match known(expect.during).find(metric) {
         Ok(found) => &found.unit,
-        Err(NameError { message, help }) => {
+        Err(NameError { message, suggestion }) => {
             let path = format!("{path}.metric");
             if expect.during != During::Whole && known(During::Whole).find(metric).is_ok() {
                 let message = format!("{metric} is only measured over the whole run");
                 let help = "remove `during`; windows only have request, latency, load and harm metrics, and `replicas`";
                 return Some(Problem::new(Code::InvalidValue, path, message).help(help));
             }
-            return Some(Problem::new(Code::UnknownReference, path, message).help(help));
+            return Some(Problem::new(Code::UnknownReference, path, message).suggest(suggestion));
         }
     };
     let mut bounds = Vec::new();

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::subject::possible_names;
 use indexmap::IndexSet;
-use language::text::{closest, did_you_mean};
+use language::text::{Suggestion, closest};
 use sim_core::metric;
 use sim_core::metric_value::{Attention, Metric};
 
@@ -25,12 +25,12 @@ const LISTED_MAX: usize = 32;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NameError {
     pub(crate) message: String,
-    pub(crate) help: String,
+    pub(crate) suggestion: Suggestion,
 }
 
 impl From<NameError> for String {
-    fn from(NameError { message, help }: NameError) -> String {
-        format!("{message}: {help}")
+    fn from(NameError { message, suggestion }: NameError) -> String {
+        format!("{message}: {}", suggestion.help)
     }
 }
 
@@ -110,7 +110,7 @@ impl Catalogue {
                 };
                 let full: Vec<String> = meant.iter().map(full).collect();
                 let message = format!("{text:?} matches {} metrics", meant.len());
-                Err(NameError { message, help: format!("write {}", full.join(" or ")) })
+                Err(NameError { message, suggestion: Suggestion::plain(format!("write {}", full.join(" or "))) })
             }
         }
     }
@@ -150,11 +150,11 @@ fn unknown(text: &str, known: &[&Metric]) -> NameError {
         let all: Vec<String> = own.iter().map(|metric| label(metric)).collect();
         let listed = own.iter().filter(|metric| metric.attention != Attention::Rare).take(LISTED_MAX);
         let listed = format!("known: {}", listed.map(|metric| label(metric)).collect::<Vec<_>>().join(", "));
-        let near = closest(text, all.iter().map(String::as_str));
-        return NameError {
-            message,
-            help: near.map_or(listed.clone(), |near| format!("did you mean `{near}`? ({listed})")),
+        let suggestion = match closest(text, all.iter().map(String::as_str)) {
+            Some(near) => Suggestion::rename(text, near, &format!(" ({listed})")),
+            None => Suggestion::plain(listed),
         };
+        return NameError { message, suggestion };
     }
     let subjects: IndexSet<&str> = known().map(subject).collect();
     let head = text.split('.').next().unwrap_or_default();
@@ -163,11 +163,15 @@ fn unknown(text: &str, known: &[&Metric]) -> NameError {
     let is_near_subject = closest(head, subjects.iter().copied()).is_some();
     let common = if is_near_subject { "" } else { "; common metrics: error_rate, availability, p95, p99, throughput" };
     match closest(text, bare.iter().copied()).filter(|_| !is_near_subject) {
-        Some(near) => NameError { message, help: format!("did you mean `{near}`?") },
-        None => NameError {
-            message: format!("{message}: no service, workload or other subject is named {head:?}"),
-            help: did_you_mean(head, subjects) + common,
-        },
+        Some(near) => NameError { message, suggestion: Suggestion::rename(text, near, "") },
+        None => {
+            let mut suggestion = Suggestion::for_name(head, subjects);
+            suggestion.help += common;
+            NameError {
+                message: format!("{message}: no service, workload or other subject is named {head:?}"),
+                suggestion,
+            }
+        }
     }
 }
 

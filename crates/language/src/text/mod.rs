@@ -25,6 +25,8 @@ pub use gameday_syntax::path::outside_quotes;
 pub(crate) use gameday_syntax::path::{Path, Segment};
 pub(crate) use gameday_syntax::set::overridden_path;
 pub use gameday_syntax::source::{SIZE_MAX, Source};
+#[doc(hidden)]
+pub use gameday_syntax::suggest::Suggestion;
 pub use gameday_syntax::suggest::{closest, did_you_mean};
 pub use gameday_syntax::tree::GUESS;
 pub use parse::{deserialize, parse};

@@ -7,7 +7,7 @@ use gameday_syntax::codes::Code;
 use gameday_syntax::diagnostic::Problem;
 use gameday_syntax::outline::{Body, Hit, Kind, Outline, is_identifier, is_number};
 use gameday_syntax::path::{Path, Segment, quoted};
-use gameday_syntax::suggest::{closest, unknown_name_help};
+use gameday_syntax::suggest::{Suggestion, closest};
 use ron::Error;
 
 use super::parse::{Failure, Variants};
@@ -70,7 +70,7 @@ impl FailureSite<'_> {
                 if let Kind::Group(group) = &self.variant().node.kind {
                     mistake.span = Some(group.name.clone());
                 }
-                mistake.help(unknown_name_help(found, expected.iter().copied()))
+                mistake.suggest(Suggestion::for_setting(found, expected.iter().copied()))
             }
             Error::NoSuchStructField { expected, found, outer } => {
                 let (struct_hit, _) = self.outline.follow(&self.parent().0);
@@ -84,7 +84,7 @@ impl FailureSite<'_> {
                     Some(name) if expected.is_empty() => {
                         mistake.help(format!("`{name}` has no settings: write {name}()"))
                     }
-                    _ => mistake.help(unknown_name_help(found, expected.iter().copied())),
+                    _ => mistake.suggest(Suggestion::for_setting(found, expected.iter().copied())),
                 }
             }
             Error::MissingStructField { field, outer } => self

@@ -63,6 +63,7 @@ pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use dependency_cycles::deadlocks;
 pub use disruption_budgets::strict_budgets;
+use gameday_syntax::suggest::Suggestion;
 pub use gaps::{KnownGap, gaps};
 pub use gitops::unapplied_releases;
 use indexmap::IndexMap;
@@ -79,7 +80,7 @@ pub use unused_error_statuses::unused_statuses;
 use crate::inputs::Inputs;
 use crate::layout::Layout;
 use crate::schema::{Scenario, Service, split_reference};
-use crate::text::{Code, Problem, did_you_mean, key};
+use crate::text::{Code, Problem, key};
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
@@ -178,7 +179,7 @@ impl<'a> Check<'a> {
         // Suggestions take quadratic time when many names are unknown, so only the first errors get one.
         let is_worth_it = self.compared < COMPARED_MAX;
         self.compared += known.len();
-        self.problems.push(if is_worth_it { problem.help(did_you_mean(name, known)) } else { problem });
+        self.problems.push(if is_worth_it { problem.suggest(Suggestion::for_name(name, known)) } else { problem });
     }
 
     /// Reports an error unless `name` is a key of `known`.

@@ -8,7 +8,7 @@ use crate::codes::Code;
 use crate::diagnostic::Diagnostic;
 use crate::scan;
 use crate::source::{Origin, Source, WrittenFile};
-use crate::suggest::did_you_mean;
+use crate::suggest::Suggestion;
 use crate::tree::Item;
 
 /// The longest chain of files that extend each other.
@@ -76,7 +76,7 @@ impl Reader<'_> {
                     idle,
                     format!("there is no {} `{}`", kind.selector, idle.name),
                 );
-                return Err(mistake.help(did_you_mean(&idle.name, known())).locate(self.source));
+                return Err(mistake.suggest(Suggestion::for_name(&idle.name, known())).locate(self.source));
             }
         }
         self.layers.push(layer);

@@ -9,7 +9,7 @@ use crate::codes::Code;
 use crate::outline::is_identifier;
 use crate::path::{self, Path, Segment};
 use crate::source::Origin;
-use crate::suggest::did_you_mean;
+use crate::suggest::Suggestion;
 use crate::tree::Item;
 
 /// The value that removes a field or an entry of an earlier layer.
@@ -193,8 +193,8 @@ impl Merger {
         match others.iter().find(is_added).filter(|_| !defined.is_empty()) {
             Some(service) => {
                 let message = format!("`{}` has no endpoints, and is not a service of an extended file", service.name);
-                let help = did_you_mean(&service.name, defined.iter().map(|own| own.name.as_str()));
-                Err(Mistake::at_key(Code::UnknownReference, service, message).help(help))
+                let suggestion = Suggestion::for_name(&service.name, defined.iter().map(|own| own.name.as_str()));
+                Err(Mistake::at_key(Code::UnknownReference, service, message).suggest(suggestion))
             }
             None => Ok(()),
         }
@@ -257,7 +257,7 @@ fn not_found(parent: &Item, name: &str, entry: &Item) -> Mistake {
     let mistake = Mistake::at_key(Code::UnknownReference, entry, format!("there is no `{name}` {place}"));
     let names = parent.members().iter().filter(|own| !own.is(REMOVE)).map(|own| own.name.as_str());
     match parent.has_keys() {
-        true => mistake.help(did_you_mean(name, names)),
+        true => mistake.suggest(Suggestion::for_name(name, names)),
         false => mistake.help(format!("the value is {}", crate::outline::shortened(&parent.compact()))),
     }
 }

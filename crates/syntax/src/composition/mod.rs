@@ -23,7 +23,7 @@ use crate::path::Segment;
 use crate::scan;
 use crate::set::{Argument, overridden_path};
 use crate::source::{Origin, Source};
-use crate::suggest::did_you_mean;
+use crate::suggest::{Correction, Suggestion};
 use crate::tree::Item;
 
 /// The top-level fields that composition removes.
@@ -107,11 +107,19 @@ struct Mistake {
     len: usize,
     message: String,
     help: Option<String>,
+    correction: Option<Box<Correction>>,
 }
 
 impl Mistake {
     fn at(code: Code, item: &Item, message: impl Into<String>) -> Mistake {
-        Mistake { code, origin: item.origin, len: item.head().len().max(1), message: message.into(), help: None }
+        Mistake {
+            code,
+            origin: item.origin,
+            len: item.head().len().max(1),
+            message: message.into(),
+            help: None,
+            correction: None,
+        }
     }
 
     fn at_key(code: Code, item: &Item, message: impl Into<String>) -> Mistake {
@@ -122,11 +130,15 @@ impl Mistake {
         Mistake { help: Some(help.into()), ..self }
     }
 
+    fn suggest(self, suggestion: Suggestion) -> Mistake {
+        Mistake { help: Some(suggestion.help), correction: suggestion.correction.map(Box::new), ..self }
+    }
+
     fn locate(self, source: &Source) -> Diagnostic {
         let place = source.location(self.origin.unwrap_or(Origin::File(0, 0)), self.len);
         let mut diagnostic = Diagnostic::at(self.code, place, self.message);
         diagnostic.help = self.help;
-        diagnostic
+        diagnostic.corrected_by(self.correction.as_deref())
     }
 }
 
@@ -295,10 +307,11 @@ impl Composition {
         if names.contains(&name.as_str()) {
             return Ok(Some(name));
         }
-        let help = match names.is_empty() {
-            true => format!("define it, as in `{definitions}: {{ {name:?}: (…) }}`"),
-            false => did_you_mean(&name, names),
+        let suggestion = match names.is_empty() {
+            true => Suggestion::plain(format!("define it, as in `{definitions}: {{ {name:?}: (…) }}`")),
+            false => Suggestion::for_name(&name, names),
         };
-        Err(Mistake::at(Code::UnknownReference, &choice, format!("the scenario has no {selector} `{name}`")).help(help))
+        Err(Mistake::at(Code::UnknownReference, &choice, format!("the scenario has no {selector} `{name}`"))
+            .suggest(suggestion))
     }
 }

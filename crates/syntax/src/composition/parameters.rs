@@ -6,7 +6,7 @@ use super::merge::{Merger, origins};
 use super::{KINDS, Mistake, Role};
 use crate::codes::Code;
 use crate::path::Segment;
-use crate::suggest::did_you_mean;
+use crate::suggest::Suggestion;
 use crate::tree::Item;
 
 pub(super) struct Parameters {
@@ -103,9 +103,9 @@ fn declared_names(layers: &[Item]) -> Result<BTreeSet<&str>, Mistake> {
 }
 
 fn not_declared(name: &str, place: Mistake, declared: &BTreeSet<&str>) -> Mistake {
-    let help = match declared.is_empty() {
-        true => format!("declare it at the top level: `params: {{ {name:?}: … }}`"),
-        false => did_you_mean(name, declared.iter().copied()),
+    let suggestion = match declared.is_empty() {
+        true => Suggestion::plain(format!("declare it at the top level: `params: {{ {name:?}: … }}`")),
+        false => Suggestion::for_name(name, declared.iter().copied()),
     };
-    Mistake { message: format!("the scenario has no parameter `{name}`"), ..place }.help(help)
+    Mistake { message: format!("the scenario has no parameter `{name}`"), ..place }.suggest(suggestion)
 }
