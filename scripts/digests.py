@@ -33,6 +33,8 @@ def main(program: str, *arguments: str) -> None:
     gameday = [os.path.abspath(shutil.which(program) or program), *arguments]
     scenarios = json.loads(subprocess.check_output([*gameday, "list", "--format", "json"]))["scenarios"]
     names = [Path(scenario["file"]).stem for scenario in scenarios]
+    if not names:
+        sys.exit("there is no folder named scenarios here: run this in the checkout")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for line in pool.map(lambda name: digest(gameday, name), names):
             # Bytes, so that Windows ends the lines as the other platforms do.

@@ -33,20 +33,31 @@ def scoped(line: str) -> str:
     return f"{''.join(conditions)}const _: () = {{ {line} }};\n"
 
 
+def recorded_earlier(folder: Path) -> set[str]:
+    """Returns the lines of the records of other releases, which are in the fixtures beside that of `folder`."""
+    files = [file for file in folder.parent.parent.glob("*/api/*.rs") if file.parent != folder]
+    return {line for file in files for line in file.read_text(encoding="utf-8").splitlines(keepends=True)}
+
+
 def main() -> None:
     """Writes one file for each library."""
     folder, *files = map(Path, sys.argv[1:])
     workspace = Workspace(files)
+    known = recorded_earlier(folder)
     folder.mkdir(parents=True, exist_ok=True)
-    for library, crate in workspace.crates.items():
+    includes = ""
+    for library in workspace.offered:
         lines = imports(workspace, library)
         for key in sorted(workspace.paths, key=lambda key: key[1:]):
-            if key[1] == library and key[0] != "proc_derive":
+            # A derive macro and an item of a dependency have no definition here. Their paths are imported above.
+            if key in workspace.definitions and workspace.path(key).startswith(f"{library}::"):
+                crate, item = workspace.definitions[key]
                 paths = sorted(workspace.paths[key], key=workspace.path(key).__ne__)
-                lines += uses(Printer(workspace, crate), workspace.definitions[key][1], paths)
-        text = "".join(map(scoped, dict.fromkeys(lines)))
-        (folder / f"{library}.rs").write_text(HEADER + text, encoding="utf-8")
-    includes = "".join(f'include!("{library}.rs");\n' for library in workspace.crates)
+                lines += uses(Printer(workspace, crate), item, paths)
+        text = "".join(line for line in map(scoped, dict.fromkeys(lines)) if line not in known)
+        if text:
+            (folder / f"{library}.rs").write_text(HEADER + text, encoding="utf-8")
+            includes += f'include!("{library}.rs");\n'
     (folder / "mod.rs").write_text(HEADER + "fn any<T>() -> T { loop {} }\n" + includes, encoding="utf-8")
 
 

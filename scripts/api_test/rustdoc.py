@@ -42,8 +42,10 @@ class Workspace:
             for identifier, summary in crate.data["paths"].items():
                 if summary["crate_id"] == 0 and crate.item(identifier):
                     self.definitions[crate.key(identifier)] = (crate, crate.item(identifier))
+        # The packages named `gameday-*` are internal. Their items count only where another package re-exports them.
+        self.offered = {name: crate for name, crate in self.crates.items() if not name.startswith("gameday_")}
         self.paths: dict[Key, list[str]] = {}
-        for name, crate in self.crates.items():
+        for name, crate in self.offered.items():
             for key, path in self._members(crate, crate.item(crate.data["root"]), name):
                 self.paths.setdefault(key, []).append(path)
 

@@ -157,7 +157,10 @@ def implementations(printer: Printer, identifiers: list[int]) -> Iterator[str]:
         if block["trait"] is None:
             yield from associated(scoped, members, f"<{owner}>", generics)
             continue
-        bound = replace(scoped, elided="'static").path(block["trait"])
+        try:
+            bound = replace(scoped, elided="'static").path(block["trait"])
+        except UnnameableError:
+            continue  # The trait belongs to an internal package.
         if generics.parameters:
             strict = replace(generics, predicates=[*generics.predicates, f"{owner}: {bound}"])
             check = f"g::<{', '.join(generics.names(lifetimes=False))}>(a)"
