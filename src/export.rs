@@ -13,7 +13,7 @@ use gameday_analysis::scraped_series;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;
 use gameday_engine::spans::Spans;
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};
@@ -121,7 +121,7 @@ fn files(
             let log = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)?.finish();
             vec![file("access.jsonl", reports::access_log::text(&log))]
         }
-        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario, &inputs.extensions).0)],
+        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario).0)],
         #[cfg(feature = "parquet")]
         Export::Parquet => match reports::parquet::files(results) {
             Ok(files) => files.into_iter().map(|(name, bytes)| (format!("parquet/{name}"), bytes)).collect(),

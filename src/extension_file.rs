@@ -6,9 +6,9 @@ use std::path::{Component, Path};
 
 use anyhow::{Context, ensure};
 use gameday_analysis::built_in;
+use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::outline::is_number;
 use gameday_syntax::tree::Item;
-use language::text::{Diagnostics, Source};
 
 /// Fails if the file at `path` could not be saved, before the work that it would hold.
 pub(crate) fn check(path: Option<&Path>) -> anyhow::Result<()> {

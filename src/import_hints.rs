@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use language::text::{Code, Diagnostic, Diagnostics};
+use gameday_spec::text::{Code, Diagnostic, Diagnostics};
 use measured::Recordings;
 
 use crate::commands::import::SNIFFED_BYTES;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use gameday_spec::text::{self, Code, Diagnostic, Source};
 use gameday_syntax::composition::is_scenario;
 use gameday_syntax::scan::root_name;
 use import::layout::targets::Target;
-use language::text::{self, Code, Diagnostic, Source};
 use serde::Deserialize;
 
 use crate::targets::check_links;

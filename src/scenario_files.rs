@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use language::text::Source;
+use gameday_spec::text::Source;
 
 use crate::results_folder;
 

@@ -4,9 +4,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use gameday_spec::text::did_you_mean;
 use import::layout::targets::{Target, discover};
 use import::layout::{Disk, Input, Request};
-use language::text::did_you_mean;
 
 use crate::args::RenderOptions;
 use crate::commands::import::BOUNDARY_VARIABLE;

@@ -8,8 +8,8 @@
 
 use std::process::{Command, ExitCode};
 
+use gameday_spec::Loaded;
 use gameday_test_support::skip;
-use language::Loaded;
 use sim_core::SimDuration;
 
 #[path = "../scenarios/benches/paths/mod.rs"]

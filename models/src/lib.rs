@@ -96,8 +96,11 @@ pub mod component;
 pub mod consensus;
 pub mod cpu;
 pub mod pipeline;
+mod released;
 pub mod requests;
 pub mod service;
+#[doc(hidden)]
+pub mod spec;
 #[cfg(test)]
 mod test_settings;
 pub mod world;

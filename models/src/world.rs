@@ -151,6 +151,12 @@ impl World {
         self.servers.add_service(Service::new(settings, pool))
     }
 
+    /// Sets the queue discipline of a service, in place of the one in its settings. Call this before it has replicas.
+    #[doc(hidden)]
+    pub fn set_discipline(&mut self, service: ServiceId, discipline: crate::spec::Discipline) {
+        self.servers[service].discipline = discipline;
+    }
+
     /// Sets the CPU limit, cores and warm-up of a service. Call this before it has replicas.
     pub fn set_cpu(&mut self, service: ServiceId, settings: CpuSettings) {
         self.servers[service].cpu = settings;

@@ -6,6 +6,9 @@
 //!
 //! A page is complete without JavaScript. The scripts replace the time series charts and the call graph with
 //! interactive ones: `chart.js` and the folder `map` draw them, and `explore.js` gives them a shared cursor.
+//!
+//! A page has its own chart script. A library would have to be vendored, or would add npm to the build. Zooming the SVG
+//! is no alternative, because its data is thinned to its pixels.
 
 mod alerts;
 mod capacity;

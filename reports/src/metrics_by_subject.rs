@@ -3,6 +3,9 @@
 //!
 //! The same few metrics are needed for tables, for summary sentences and to choose the busiest subjects, so they are
 //! looked up here.
+//!
+//! All views list the root cause first. A large system does not fit in a chart, and its failing service is often not
+//! among the busiest.
 
 pub(crate) mod index;
 pub(crate) mod subject_ranking;

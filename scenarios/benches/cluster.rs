@@ -8,7 +8,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 
 const RUNS: usize = 5;
 

@@ -5,7 +5,7 @@
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::SimDuration;
 
 mod paths;

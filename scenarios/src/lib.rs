@@ -22,21 +22,28 @@
 //! assert_eq!(run.results.checks[0].value, Some(0.0));
 //! ```
 
+mod released;
+
 use std::path::Path;
 
 pub use gameday_analysis::built_in;
 #[doc(hidden)]
-pub use gameday_analysis::{
-    Template, derived_metrics as derived, explain, known_metrics as metrics, load, load_from, parse, run, warnings,
-};
+pub use gameday_analysis::{explain, warnings};
 #[doc(hidden)]
-pub use gameday_engine::{access_log as asked, assemble, counters as count, measure, spans};
-#[doc(hidden)]
-pub use gameday_experiments::{confirm, play, scorecard, study, task};
-use language::text::Source;
+pub use gameday_experiments::play;
+use gameday_spec::text::Source;
 #[doc(hidden)]
 pub use language::{DataFiles, Loaded, catalog, inputs, layout, outages, schema, series, text, validate};
 use sim_core::order::Order;
+
+#[doc(hidden)]
+pub use self::released::loading::{Template, load, load_from, metrics, parse};
+#[doc(hidden)]
+pub use self::released::observers::{asked, count, measure, spans};
+#[doc(hidden)]
+pub use self::released::running::{assemble, confirm, derived, monitor, run, scorecard};
+#[doc(hidden)]
+pub use self::released::{study, task};
 
 /// Hashes of all sources that affect simulation results, one per crate.
 #[doc(hidden)]
@@ -44,8 +51,9 @@ pub const SOURCE_HASHES: &[&str] = &[
     sim_core::SOURCE_HASH,
     models::SOURCE_HASH,
     monitoring::SOURCE_HASH,
-    language::SOURCE_HASH,
-    language::SCRIPTING_HASH,
+    gameday_spec::SOURCE_HASH,
+    gameday_spec::SCHEMA_HASH,
+    gameday_spec::SCRIPTING_HASH,
     gameday_algorithms::SOURCE_HASH,
     gameday_engine::SOURCE_HASH,
     gameday_analysis::SOURCE_HASH,
@@ -54,7 +62,7 @@ pub const SOURCE_HASHES: &[&str] = &[
 
 /// The path and description of each scenario file in `folder`. Empty if the folder cannot be read.
 pub fn library(folder: &Path) -> Vec<(String, String)> {
-    let about = |file: &str| language::description(&Source::read(file)?);
+    let about = |file: &str| gameday_spec::description(&Source::read(file)?);
     files(folder, |file| about(file).map_err(|mistake| mistake.message))
 }
 
@@ -76,7 +84,7 @@ fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
 
 /// The path and description of each study file in `folder`. Empty if the folder cannot be read.
 pub fn studies(folder: &Path) -> Vec<(String, String)> {
-    let about = |file: &str| study::Request::read(file).map(|request| request.description);
+    let about = |file: &str| gameday_experiments::study::Request::read(file).map(|request| request.description);
     files(folder, |file| about(file).map_err(|found| found.0[0].message.clone()))
 }
 
@@ -94,9 +102,3 @@ fn files(folder: &Path, about: impl Fn(&str) -> Result<String, String>) -> Vec<(
 
 #[doc(hidden)]
 pub use self::public_outages as famous_outages;
-
-#[doc(hidden)]
-pub mod monitor {
-    pub use gameday_analysis::scraped_series;
-    pub use gameday_engine::monitor::ScrapedSeries;
-}

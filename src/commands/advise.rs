@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use gameday_experiments::study::{Factor, Request, Share, Store, Work};
-use language::text::{Code, Diagnostic, Diagnostics};
+use gameday_spec::text::{Code, Diagnostic, Diagnostics};
 use rayon::ThreadPool;
 
 use crate::args::{AdviseArgs, Format};
@@ -68,7 +68,7 @@ fn advise_until(
         args.out.as_ref().map(|path| StudyFolder::begin(path, &plan, args.shard.is_some(), console)).transpose()?;
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
     let store = place.as_ref().map_or(&() as &dyn Store, |place| &place.cells);
-    let work = Work { plan: &plan, scenarios: &[], store, progress: &reporter, stop: over, share: Share::ALL };
+    let work = Work { plan: &plan, store, progress: &reporter, stop: over, share: Share::ALL };
     let pace = Pace { budget, threads: threads.current_num_threads(), begun: budget.spent(), first: OnceLock::new() };
     let runs = |default: u64, spent: u64| args.runs.unwrap_or_else(|| default.min(pace.affordable(spent)));
     let found = threads.install(|| request.recommend(candidates, &work, &runs));

@@ -114,8 +114,9 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
 
 /// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.
 fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
-    let language::Loaded { scenario, inputs, .. } = question.loaded();
-    let found = language::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
+    let gameday_spec::Loaded { scenario, inputs, .. } = question.internal_scenario();
+    let found =
+        gameday_spec::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
     let mut caveats: Vec<String> = found.map(|caveat| caveat.message).collect();
     let highest = capacity.sizing.as_ref().map(|sizing| sizing.rate).or(capacity.max_rate).unwrap_or(capacity.tried.1);
     if scenario.calibration.is_some() && highest > capacity.rate {

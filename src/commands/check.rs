@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use gameday_experiments::study::{Request, WarmUp};
-use language::text::Diagnostics;
+use gameday_spec::text::Diagnostics;
 use serde_json::{Value, json};
 
 use crate::args::{CheckArgs, Format};

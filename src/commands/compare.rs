@@ -17,8 +17,8 @@ use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_experiments::study::{
     CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
 };
+use gameday_spec::text::Diagnostics;
 use gate::Gate;
-use language::text::Diagnostics;
 use serde_json::json;
 use sim_core::metric_value::Metric;
 use sim_core::results;

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::Context;
+use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::composition::is_scenario;
 use gameday_syntax::scan::root_name;
 use gameday_syntax::tree::Item;
-use language::text::{Diagnostics, Source};
 
 use crate::args::FmtArgs;
 use crate::console::Console;

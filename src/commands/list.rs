@@ -6,10 +6,10 @@ mod overview;
 use std::path::Path;
 
 use anyhow::anyhow;
-use language::catalog::examples;
-use language::catalog::search::{Group, search};
-use language::catalog::{self, Choice, Setting};
-use language::text::closest;
+use gameday_spec::catalog::examples;
+use gameday_spec::catalog::search::{Group, search};
+use gameday_spec::catalog::{self, Choice, Setting};
+use gameday_spec::text::closest;
 use serde_json::json;
 
 use crate::args::{Format, ListArgs};

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use gameday_analysis::built_in;
+use gameday_spec::text::did_you_mean;
 use import::layout::Request;
 use import::layout::targets::discover;
-use language::text::did_you_mean;
 
 use crate::args::NewArgs;
 use crate::console::Console;

@@ -14,8 +14,8 @@ use std::time::Duration;
 use anyhow::Context;
 use gameday_experiments::play::Session;
 use gameday_experiments::task::{Attempt, SEEDS};
-use language::Loaded;
-use language::text::{Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::text::{Diagnostics, Source};
 use scripting::Failure;
 use serde_json::{Value, json};
 
@@ -75,7 +75,7 @@ fn answer(session: &mut Session, request: &[u8], args: &PlayArgs) -> anyhow::Res
             json!({ "saved": path.display().to_string() })
         }
         Some("choices") => {
-            json!({ "choices": language::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
+            json!({ "choices": gameday_spec::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
         }
         Some("incidents") => json!({ "incidents": session.incidents() }),
         Some("judge") => judge(session, file).map_or_else(error_response, |verdict| json!({ "verdict": verdict })),

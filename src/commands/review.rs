@@ -174,7 +174,7 @@ pub(super) fn print(report: &Report, data: &str, format: ReviewFormat, console: 
 /// Copies the data files that a finding's scenario `text` uses from `place` into the results folder. Returns the scenario
 /// text with the paths updated.
 pub(super) fn with_data_files(name: &str, place: &Path, text: &str, folder: &mut Folder) -> anyhow::Result<String> {
-    let Ok(loaded) = gameday_analysis::parse(&language::text::Source::new(name, text), place) else {
+    let Ok(loaded) = gameday_analysis::parse(&gameday_spec::text::Source::new(name, text), place) else {
         return Ok(text.to_owned());
     };
     data_files::copy(&data_files::read(name, &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))

@@ -16,8 +16,8 @@ use gameday_analysis::built_in;
 use gameday_analysis::report::{self, Report};
 use gameday_analysis::run::Run;
 use gameday_api::summary;
-use language::Loaded;
-use language::text::{Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::text::{Diagnostics, Source};
 use reports::terminal;
 use sim_core::results::{Results, Score, Verdict};
 
@@ -125,10 +125,7 @@ fn conclude(
         console.note("the triggers are inferred, because the runs that would confirm them did not complete");
     }
     if args.export.contains(&crate::args::Export::ChaosMesh) {
-        export::chaos_mesh::manifest(&loaded.scenario, &loaded.inputs.extensions)
-            .1
-            .iter()
-            .for_each(|gap| console.warning(gap));
+        export::chaos_mesh::manifest(&loaded.scenario).1.iter().for_each(|gap| console.warning(gap));
     }
     if !written.skipped.is_empty() {
         console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));

@@ -15,7 +15,8 @@ use std::time::Duration;
 use anyhow::Context;
 use gameday_experiments::study::{Fingerprint, Progress, Store};
 use output::{FindingAnalysis, SearchReport};
-use search::{Finding, Goal, Limits, ScheduledFault, Strategy, Subject};
+use search::internal::SearchedScenario;
+use search::{Finding, Goal, Limits, ScheduledFault, Strategy};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 
@@ -45,7 +46,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let threads = threads::pool(args.threads)?;
     let overrides: Vec<String> =
         args.overrides.all().into_iter().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
-    let mut subject = match Subject::read(&args.file, &overrides, &args.expect) {
+    let mut subject = match SearchedScenario::read(&args.file, &overrides, &args.expect) {
         Ok(subject) => subject,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
@@ -73,7 +74,10 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let strategy = if args.guided { Strategy::Guided } else { Strategy::Random };
     let (explored, was_stopped) = progress.budget.watch(|stop| {
         let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop, progress: &progress, found: &found };
-        (threads.install(|| search::explore(&mut subject, &known, &limits, strategy)), stop.load(Ordering::Relaxed))
+        (
+            threads.install(|| search::internal::explore(&mut subject, &known, &limits, strategy)),
+            stop.load(Ordering::Relaxed),
+        )
     });
     reporter.finish();
     let (outcome, scope) = explored.context("cannot save a completed run")?;
@@ -166,7 +170,7 @@ impl Progress for Timed<'_> {
 
 /// Loads the failing fault schedules that earlier searches stored. In a sharded search, every shard uses the list as it
 /// was when the first shard started.
-fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
+fn known(folder: &Folder, subject: &SearchedScenario, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
     let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
     let plan =
         results_folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {

@@ -58,7 +58,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
 }
 
 /// Builds the study from the file and the command-line options.
-fn request(args: &SweepArgs) -> Result<Request, language::text::Diagnostics> {
+fn request(args: &SweepArgs) -> Result<Request, gameday_spec::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.all());
     args.param.iter().try_for_each(|param| request.vary(param))?;

@@ -35,7 +35,6 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     let nowhere = ();
     let work = Work {
         plan: &prepared.plan,
-        scenarios: &[],
         store: place.as_ref().map_or(&nowhere as &dyn Store, |place| &place.cells),
         progress: &reporter,
         stop: session.stop,
@@ -90,7 +89,7 @@ fn remove_duplicates(study: &mut Study) {
 }
 
 /// Builds the study request from the scenario file and the options of `gameday tune`.
-fn request(args: &TuneArgs) -> Result<Request, language::text::Diagnostics> {
+fn request(args: &TuneArgs) -> Result<Request, gameday_spec::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.all());
     args.vary.iter().try_for_each(|param| request.vary(param))?;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use gameday_analysis::Template;
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use measured::verification::{ComparedMetric, Prediction, Verification, verify as compare};
 use reports::answer::Answer;
 use reports::terminal::{paragraph, quantity};

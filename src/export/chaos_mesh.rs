@@ -7,9 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use language::extensions::Extensions;
-use language::schema::{Fault, Scenario, Target};
-use models::chaos::{Disruption, Schedule};
+use gameday_spec::schema::{Fault, Scenario, Target};
+use models::spec::{Disruption, Schedule};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 
@@ -19,7 +18,7 @@ const VERSION: &str = "chaos-mesh.org/v1alpha1";
 type Experiment = (&'static str, Value);
 
 /// Returns the Chaos Mesh manifest, and a sentence about each part of the scenario that could not be exported.
-pub(crate) fn manifest(scenario: &Scenario, extensions: &Extensions) -> (String, Vec<String>) {
+pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
     let mut steps = Vec::new();
     let mut gaps = Vec::new();
     for fault in &scenario.faults {
@@ -28,7 +27,7 @@ pub(crate) fn manifest(scenario: &Scenario, extensions: &Extensions) -> (String,
             Schedule::Times(times) => Ok(times.0.clone()),
             _ => Err("only faults at fixed times are exported"),
         };
-        match times.and_then(|times| Ok((times, experiment(scenario, extensions, fault)?))) {
+        match times.and_then(|times| Ok((times, experiment(scenario, fault)?))) {
             Ok((times, own)) => {
                 steps.extend(times.into_iter().map(|at| (at, length(scenario, fault, at), own.clone())))
             }
@@ -83,14 +82,14 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
     json!({ "entry": "entry", "templates": templates })
 }
 
-fn experiment(scenario: &Scenario, extensions: &Extensions, fault: &Fault) -> Result<Experiment, &'static str> {
+fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
     // A network fault without a target affects all traffic from its source. Export it as an experiment that selects the
     // source's pods and leaves the other end of the connection unspecified.
     let is_outgoing = *target == Target::default() && from.service.is_some();
     let (target, from) = if is_outgoing { (from, target) } else { (target, from) };
     let is_partition = matches!(what, Disruption::Partition(_));
-    let with = |kind, more: Value| Ok((kind, merged(selection(scenario, extensions, target)?, more)));
+    let with = |kind, more: Value| Ok((kind, merged(selection(scenario, target)?, more)));
     if matches!(what, Disruption::LoseZone(_) | Disruption::LoseNodes(_)) {
         return with("PodChaos", json!({ "action": "pod-failure" }));
     } else if matches!(what, Disruption::Drain(_)) {
@@ -102,7 +101,7 @@ fn experiment(scenario: &Scenario, extensions: &Extensions, fault: &Fault) -> Re
             // Apply the fault to the responses that travel from the target to the caller. Chaos Mesh cannot match the
             // requests, because they leave the caller addressed to the Service's IP instead of a pod's.
             Some(_) => {
-                json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, extensions, from)? })
+                json!({ "direction": if is_both_ways { "both" } else { "to" }, "target": selection(scenario, from)? })
             }
             None if *from != Target::default() => return Err("its source is not a service"),
             None if is_both_ways && is_partition => json!({ "direction": "both" }),
@@ -164,9 +163,9 @@ fn experiment(scenario: &Scenario, extensions: &Extensions, fault: &Fault) -> Re
 }
 
 /// The `selector` and the `mode` for the pods of a service, or for all pods in a zone or on a node.
-fn selection(scenario: &Scenario, extensions: &Extensions, target: &Target) -> Result<Value, &'static str> {
-    let nodes = extensions.named_nodes(scenario);
-    let node = nodes.iter().find(|node| Some(node.number) == target.node);
+fn selection(scenario: &Scenario, target: &Target) -> Result<Value, &'static str> {
+    let nodes = scenario.named_nodes();
+    let node = nodes.iter().find(|node| Some(node.number) == target.node_number());
     if target.version.is_some()
         || target.pool.is_some()
         || target.node.is_some() && node.is_none()
@@ -198,9 +197,9 @@ fn selection(scenario: &Scenario, extensions: &Extensions, target: &Target) -> R
         return Err("its target is not a service, one zone or a named node");
     }
     node.iter().for_each(|node| selector["nodes"] = json!([node.name]));
-    if let Some(zone) = target.zone {
+    if let Some(zone) = target.zone_number() {
         let region = target.region.as_ref().or(scenario.regions.keys().next());
-        let name = extensions.zone_name(region.map_or("", String::as_str), zone.into());
+        let name = scenario.zone_name(region.map_or("", String::as_str), zone.into());
         selector["nodeSelectors"] = json!({ "topology.kubernetes.io/zone": name });
     }
     let mode = match (target.pod.map(|_| 1).or(target.count), target.percent) {

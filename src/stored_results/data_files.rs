@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use gameday_analysis::built_in;
-use language::{DataFiles, Loaded};
+use gameday_spec::{DataFiles, Loaded};
 use monitoring::{alertmanager, rules};
 
 /// A data file that a scenario refers to, with its contents.

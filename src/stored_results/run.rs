@@ -9,10 +9,10 @@ use gameday_analysis::derived_metrics;
 use gameday_analysis::record::RunRecord;
 use gameday_experiments::study::gate::Observed;
 use gameday_experiments::study::{CellName, Fingerprint, Record, Summary};
-use language::Loaded;
-use language::inputs::Inputs;
-use language::schema::Scenario;
-use language::text::{Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Diagnostics, Source};
 use sim_core::harm::Harm;
 use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
 use sim_core::metric_value::{Attention, Metric};
@@ -79,7 +79,7 @@ impl RecordedRun {
     /// The returned scenario can list its metrics, but cannot be simulated.
     pub(crate) fn scenario_without_data(&self) -> Result<Option<Loaded>, Diagnostics> {
         let source = Source::read(&self.folder.join("scenario.ron").to_string_lossy())?;
-        let scenario = Scenario::without_extensions(&source)?;
+        let scenario = Scenario::from_source(&source)?;
         let lacks_data = Inputs::files(&scenario).iter().any(|file| !self.folder.join(file).exists());
         let text = source.text().to_owned();
         Ok(lacks_data.then(|| Loaded { scenario, inputs: Inputs::default(), text, guesses: Vec::new() }))

@@ -61,8 +61,7 @@ fn header<'a>(text: &'a str, key: &str) -> Option<(&'a str, &'a str)> {
 /// A hash of the executable is appended, because a strategy's code changes far more often than its version number.
 fn plug_ins() -> String {
     static PROGRAM: OnceLock<u64> = OnceLock::new();
-    let mut registered = models::plugin::registered();
-    registered.retain(|strategy| strategy.provider != language::extensions::BUILT_IN);
+    let registered = models::plugin::registered();
     if registered.is_empty() {
         return String::new();
     }

@@ -13,7 +13,7 @@ pub(crate) use dry_run_estimate::describe;
 use gameday_experiments::study::{
     Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
 };
-use language::text::Diagnostics;
+use gameday_spec::text::Diagnostics;
 use rayon::ThreadPool;
 use reports::{Constraint, terminal};
 pub(crate) use run_store::{Cells, cell_files, of_run};
@@ -92,7 +92,7 @@ impl<'a> Session<'a> {
         analyse: impl FnOnce(&mut Vec<Vec<Sample>>) -> StudyResults,
     ) -> anyhow::Result<Ended> {
         let reporter = StudyReporter::new(self.args.progress, self.console.is_quiet());
-        let work = Work { plan: &prepared.plan, scenarios: &[], store, progress: &reporter, stop: self.stop, share };
+        let work = Work { plan: &prepared.plan, store, progress: &reporter, stop: self.stop, share };
         let finished = self.threads.install(|| work.run_on(&prepared.configurations));
         reporter.finish();
         Ok(match finished.context("cannot continue the study")? {

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use gameday_analysis::record::RunRecord;
 use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
-use language::Loaded;
+use gameday_spec::Loaded;
 
 use crate::results_folder::Folder;
 use crate::stored_results::Simulator;

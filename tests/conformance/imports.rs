@@ -8,8 +8,8 @@
 
 use std::path::Path;
 
+use gameday_spec::text::Source;
 use import::{File, Route, System};
-use language::text::Source;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

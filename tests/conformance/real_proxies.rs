@@ -15,9 +15,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use flate2::read::GzDecoder;
-use language::inputs::Inputs;
-use language::schema::{Scenario, Step};
-use models::traffic::{Arrivals, Times};
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::{Scenario, Step};
+use models::spec::Arrivals;
+use models::traffic::Times;
 use models::world::{Fact, World};
 use serde::Deserialize;
 use sim_core::sim::Observer;
@@ -177,7 +178,7 @@ impl Row {
         let mut scenario = with_plan(loaded.scenario, &unpacked(folder, &self.plan)?)?;
         scenario.duration += DRAIN_TIMEOUT;
         let inputs = Inputs::read(&scenario, Path::new(""));
-        if let Some(problem) = language::validate::validate(&scenario, &inputs).first() {
+        if let Some(problem) = gameday_spec::validate::validate(&scenario, &inputs).first() {
             return Err(format!("{problem:?}"));
         }
         let run = |seed| {

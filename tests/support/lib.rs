@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use language::Loaded;
+use gameday_spec::Loaded;
 pub use short_scenarios::SHORT_SCENARIOS;
 use sim_core::results::Results;
 pub use temp_folder::TempFolder;
@@ -93,6 +93,11 @@ pub fn load(name: &str, overrides: &[&str]) -> Loaded {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
     let loaded = gameday_analysis::load(path.to_str().expect("a path in text"), &overrides);
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
+}
+
+/// Loads a built-in scenario or outage by its name.
+pub fn load_built_in(name: &str) -> Loaded {
+    gameday_analysis::load(name, &[]).unwrap()
 }
 
 /// The results of a scenario of the library with overrides. Tests that need the same run share it.

@@ -198,10 +198,10 @@ fn percentiles_give_a_distribution_that_has_them() {
 #[test]
 fn every_example_of_list_runs() {
     let scratch = Scratch::new("list-examples", "requests.csv", "t_s,requests,cpu_ms\n0,20,5\n30,20,6\n60,20,7\n");
-    for choice in language::catalog::choices().iter().filter(|choice| choice.name != "metrics") {
-        let text = language::catalog::examples::scenario(choice).expect(&choice.name);
+    for choice in gameday_spec::catalog::choices().iter().filter(|choice| choice.name != "metrics") {
+        let text = gameday_spec::catalog::examples::scenario(choice).expect(&choice.name);
         assert!(text.contains(&choice.name), "{text}");
-        let loaded = gameday_analysis::parse(&language::text::Source::new("example", &text), &scratch.0);
+        let loaded = gameday_analysis::parse(&gameday_spec::text::Source::new("example", &text), &scratch.0);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{text}{errors}"));
         let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
         assert!(run.results.events > 0, "{text}");

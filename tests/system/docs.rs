@@ -14,7 +14,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::metric;
 use sim_core::results::Verdict;
 
@@ -99,7 +99,7 @@ impl Page {
 
     /// Loads the first scenario that contains `needle`, with overrides.
     fn scenario(&self, needle: &str, overrides: &[&str]) -> Loaded {
-        let mut source = language::text::Source::new(self.path.as_str(), self.block(needle));
+        let mut source = gameday_spec::text::Source::new(self.path.as_str(), self.block(needle));
         for text in overrides {
             source = source.set(text).unwrap_or_else(|error| panic!("{error:?}"));
         }
@@ -318,7 +318,7 @@ fn every_complete_scenario_is_valid() {
         for block in page.blocks.iter().filter(is_scenario) {
             // Write the page's data files first, because the scenario may refer to them.
             let scratch = page.scratch("docs-valid");
-            let source = language::text::Source::new(page.path.as_str(), block.text.as_str());
+            let source = gameday_spec::text::Source::new(page.path.as_str(), block.text.as_str());
             if let Err(error) = gameday_analysis::parse(&source, &scratch.0) {
                 panic!("{}", error.render(false));
             }

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
+use gameday_spec::text::Source;
 use gameday_syntax::tree::Item;
-use language::text::Source;
 use sim_core::rng::mix;
 
 use crate::support::scratch::Scratch;

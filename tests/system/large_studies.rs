@@ -8,8 +8,8 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::{Template, built_in};
 use gameday_experiments::study::{Fingerprint, Request, WarmUp};
-use language::Loaded;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 
 use crate::support::scratch::Scratch;
 

@@ -2,7 +2,6 @@
 
 mod advise;
 mod alerts;
-mod api_compatibility;
 mod audit;
 mod browser;
 mod built_in_scenarios;
@@ -27,6 +26,7 @@ mod limits;
 mod live_cluster;
 #[cfg(feature = "mcp")]
 mod mcp;
+mod newer_settings;
 mod observed_state;
 mod prometheus_series;
 mod reference;

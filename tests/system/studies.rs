@@ -262,7 +262,7 @@ fn every_library_study_is_valid_and_documented() {
     for file in files {
         let request =
             gameday_experiments::study::Request::read(file.to_str().unwrap()).unwrap_or_else(|e| panic!("{e}"));
-        let prepared = request.prepare(&Default::default()).unwrap_or_else(|e| panic!("{e}"));
+        let prepared = request.whole_study(&Default::default()).unwrap_or_else(|e| panic!("{e}"));
         assert!(prepared.plan.goal.is_some() && prepared.plan.compares, "{}", file.display());
         let lesson = fs::read_to_string(&file).unwrap();
         assert!(lesson.starts_with("// ") && lesson.contains("gameday sweep scenarios/studies/"), "{}", file.display());

@@ -17,7 +17,9 @@ pub mod place;
 pub mod plugin;
 pub mod policy;
 pub mod raft;
+pub mod released;
 pub mod script;
+pub mod spec;
 pub mod support;
 #[cfg(test)]
 mod test_settings;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use language::text::{Diagnostic, Source};
-use language::{DataFiles, outages};
+use gameday_spec::text::{Diagnostic, Source};
+use gameday_spec::{DataFiles, outages};
 
 macro_rules! embed {
     ($suffix:literal: $($name:literal)*) => { &[$(($name, include_str!(concat!(env!("LIBRARY_FOLDER"), $name, $suffix)))),*] };

@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 
-use language::Loaded;
-use language::schema::Scenario;
+use gameday_spec::AsLoaded;
+use gameday_spec::schema::Scenario;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;
 use sim_core::metric_value::{Metric, MetricValue};
@@ -56,8 +56,8 @@ impl fmt::Display for CellName {
 
 impl Fingerprint {
     /// The fingerprint of a scenario. It does not depend on the number of replications.
-    pub fn of(loaded: &Loaded) -> Fingerprint {
-        Fingerprint(loaded.identity())
+    pub fn of(loaded: &impl AsLoaded) -> Fingerprint {
+        Fingerprint(loaded.as_loaded().identity())
     }
 }
 

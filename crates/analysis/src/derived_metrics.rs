@@ -13,9 +13,9 @@
 
 use std::collections::BTreeMap;
 
-use language::Loaded;
-use language::layout::Layout;
-use language::schema::{During, Scenario, Service};
+use gameday_spec::Loaded;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{During, Scenario, Service};
 pub use sim_core::metric::{AVAILABILITY, ERROR_RATE};
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::Results;

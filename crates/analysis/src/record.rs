@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use language::Loaded;
-use language::layout::Layout;
+use gameday_spec::Loaded;
+use gameday_spec::layout::Layout;
 use models::world::World;
 use sim_core::sim::Observer;
 
@@ -53,14 +53,14 @@ pub fn simulate(
 impl RunRecord {
     pub(crate) fn new(
         layout: &Layout<'_>,
-        inputs: &language::inputs::Inputs,
+        inputs: &gameday_spec::inputs::Inputs,
         finished: &Finished,
         replication: u32,
     ) -> RunRecord {
         let (values, evidence) = match &finished.overload {
             Some(message) => {
                 let mut evidence = Evidence::incomplete(message.clone());
-                evidence.demands = demands_hash(layout.scenario, &inputs.extensions);
+                evidence.demands = demands_hash(layout.scenario);
                 (Vec::new(), evidence)
             }
             None => {

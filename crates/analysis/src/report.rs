@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use language::Loaded;
-use language::text::Guess;
+use gameday_spec::Loaded;
+use gameday_spec::text::Guess;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::{Results, Table, Verdict};
 
@@ -54,7 +54,7 @@ impl Qualifications {
             message: INTERRUPTED.0.to_owned(),
             help: INTERRUPTED.1.to_owned(),
         });
-        let warnings = language::validate::caveats(scenario, inputs).into_iter().map(|problem| Warning {
+        let warnings = gameday_spec::validate::caveats(scenario, inputs).into_iter().map(|problem| Warning {
             path: problem.path,
             message: problem.message,
             help: problem.help.unwrap_or_default(),

@@ -16,9 +16,9 @@ use gameday_engine::assemble::assemble;
 use gameday_engine::event_loop::{self, EventLoop, MonitoredSim, measured_from};
 use gameday_engine::measure::Measure;
 use gameday_engine::monitor::Monitor;
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use models::service::ServiceId;
 use models::world::World;
 use rayon::iter::{IntoParallelIterator, IntoParallelRefIterator, ParallelIterator};
@@ -89,7 +89,7 @@ pub(crate) fn run_all(
 ) -> Report {
     let seed = Seed::new(scenario.seed);
     // The part of a replication's progress that is its run with the estimates of the unknowns.
-    let part = if scenario.open_unknowns(inputs).is_empty() { 1.0 } else { 0.5 };
+    let part = if inputs.open_unknowns(scenario).is_empty() { 1.0 } else { 0.5 };
     let has_idle_thread = (scenario.replications as usize) < rayon::current_num_threads();
     let ranges = |index| RangeRuns { scenario, inputs, index, prepare, stop };
     let replicate = |index| {

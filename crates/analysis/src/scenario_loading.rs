@@ -3,8 +3,8 @@
 use std::io::Read;
 use std::path::Path;
 
-use language::text::{Diagnostic, Diagnostics, Source};
-use language::{Loaded, layout, schema, validate};
+use gameday_spec::text::{Diagnostic, Diagnostics, Source};
+use gameday_spec::{Loaded, layout, schema, validate};
 
 use crate::{Template, metrics};
 
@@ -95,8 +95,7 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 /// Returns the same validation and syntax errors as [`load`].
 pub fn explain(path: &str, overrides: &[String]) -> Result<String, Diagnostics> {
     let template = Template::read(path, overrides)?;
-    let Loaded { scenario, inputs, .. } = template.load(&[])?;
-    Ok(inputs.extensions.add_to(scenario.explained(template.source())))
+    Ok(template.load(&[])?.scenario.explained(template.source()))
 }
 
 /// Every metric that a run of `scenario` can report, including those that are omitted when zero or not observed.

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use language::Loaded;
-use language::schema::Scenario;
-use language::text::{Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Diagnostics, Source};
 
 use crate::cell::Fingerprint;
 use crate::{built_in, metrics};
@@ -19,7 +19,7 @@ use crate::{built_in, metrics};
 /// }
 /// ```
 #[derive(Debug)]
-pub struct Template(language::Template);
+pub struct Template(gameday_spec::Template);
 
 impl Template {
     /// Reads a scenario file or a built-in scenario, with the `overrides` that all variants share.
@@ -40,7 +40,7 @@ impl Template {
         let source = source.composed(folder, &built_in::all())?;
         let files = built_in::data_files(source.name(), folder);
         let files = if source.extends_built_in() { files.or_built_in(built_in::DATA) } else { files };
-        Ok(Template(language::Template::new(source, files)?))
+        Ok(Template(gameday_spec::Template::new(source, files)?))
     }
 
     /// The text that variants start from.
@@ -60,7 +60,7 @@ impl Template {
     ///
     /// The first error in an override, or else every validation error, each with its location.
     pub fn load(&self, overrides: &[String]) -> Result<Loaded, Diagnostics> {
-        self.0.load(overrides, |loaded| metrics::expectations(&loaded.scenario, &loaded.inputs))
+        self.0.load(overrides, &|loaded| metrics::expectations(&loaded.scenario, &loaded.inputs))
     }
 
     /// Rebuilds the scenario with `overrides`, which [`load`](Template::load) must already have accepted.

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::report::Report;
-use language::text::Diagnostics;
+use gameday_spec::text::Diagnostics;
 use scripting::Failure;
 
 pub use self::run::Run;

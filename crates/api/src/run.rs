@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Verdict};
 

@@ -1,4 +1,5 @@
 //! The strategies that a program adds to the built-in ones.
+#![allow(clippy::disallowed_types, reason = "only the names of the released strategies are taken")]
 
 use models::balance::{self, Balancer};
 use models::component::cache::{Eviction, EvictionSettings};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use language::catalog::definitions::{Description, Field, TypePart, Variant};
+use gameday_spec::catalog::definitions::{Description, Field, TypePart, Variant};
 use serde_json::{Value, json};
 
 use crate::documents::{Document, Documents};

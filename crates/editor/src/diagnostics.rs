@@ -4,9 +4,9 @@ use std::ops::Range;
 use std::path::Path;
 
 use gameday_analysis::built_in;
+use gameday_spec::text::{Code, Diagnostic, Diagnostics, Source};
 use gameday_syntax::composition::{Library, is_scenario};
 use gameday_syntax::tree::Item;
-use language::text::{Code, Diagnostic, Diagnostics, Source};
 use serde_json::{Value, json};
 
 use crate::documents::{Document, Documents, identity};

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::LazyLock;
 
+use gameday_spec::text::Source;
 use gameday_syntax::tree::Item;
-use language::text::Source;
 use lsp_server::{Connection, ErrorCode, Message, Notification, Request, Response};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Finds the fields and variants that the schema allows at a place in a file.
 
-use language::catalog::definitions::{self, Definition, Field, TypePart, Variant};
+use gameday_spec::catalog::definitions::{self, Definition, Field, TypePart, Variant};
 
 use crate::tokens::Frame;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use models::requests::plan::EndpointId;
 use models::world::{Fact, World};
 use sim_core::Time;
@@ -16,16 +16,18 @@ use crate::monitor::code;
 const REQUESTS_MAX: usize = 10_000_000;
 
 /// An observer that records the access log of one replication.
-pub struct AccessLogObserver<'a> {
-    layout: Layout<'a>,
+pub struct AccessLogObserver {
+    /// The names of the endpoints, by id.
+    endpoints: Vec<String>,
     targets: BTreeMap<EndpointId, u16>,
     log: AccessLog,
 }
 
-impl AccessLogObserver<'_> {
+impl AccessLogObserver {
     /// Creates an observer for a replication of `scenario`. It records at most the first ten million requests.
-    pub fn new(scenario: &Scenario) -> AccessLogObserver<'_> {
-        AccessLogObserver { layout: Layout::of(scenario), targets: BTreeMap::new(), log: AccessLog::default() }
+    pub fn new(scenario: &Scenario) -> AccessLogObserver {
+        let endpoints = Layout::of(scenario).endpoint_names();
+        AccessLogObserver { endpoints, targets: BTreeMap::new(), log: AccessLog::default() }
     }
 
     /// Returns the log, in the order in which the requests ended.
@@ -34,15 +36,15 @@ impl AccessLogObserver<'_> {
     }
 }
 
-impl Observer<World> for AccessLogObserver<'_> {
+impl Observer<World> for AccessLogObserver {
     fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
-        let Fact::Returned { service, endpoint, outcome, latency, customer: Some(_), .. } = *fact else { return };
+        let Fact::Returned { endpoint, outcome, latency, customer: Some(_), .. } = *fact else { return };
         if self.log.requests.len() == REQUESTS_MAX {
             return;
         }
         let targets = &mut self.log.targets;
         let target = *self.targets.entry(endpoint).or_insert_with(|| {
-            targets.push(self.layout.endpoint_name(service, endpoint));
+            targets.push(self.endpoints[usize::from(endpoint.0)].clone());
             targets.len() as u16 - 1
         });
         let ended_ns = now.as_nanos();
@@ -50,7 +52,3 @@ impl Observer<World> for AccessLogObserver<'_> {
         self.log.requests.push(Logged { ended_ns, took_ns, target, status: code(outcome) });
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `AccessLogObserver`")]
-pub use self::AccessLogObserver as Asked;

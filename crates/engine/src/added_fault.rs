@@ -2,10 +2,12 @@
 //!
 //! Whatever reads the faults of a scenario before they are injected must be updated here, or be a reason to refuse.
 
-use language::Loaded;
-use language::layout::Layout;
-use language::schema::Scenario;
-use models::chaos::{Disruption, FaultId, Schedule};
+use gameday_spec::Loaded;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
+use models::chaos::FaultId;
+use models::requests::attribution::Kind;
+use models::spec::Schedule;
 use sim_core::{Seed, Time};
 
 use crate::alerting;
@@ -30,7 +32,7 @@ impl<'a> AddedFault<'a> {
             Some(action) => (action.when, action.until, false),
             None => {
                 let fault = rest.faults.pop()?;
-                (fault.when, fault.until, matches!(fault.what, Disruption::ExpiredCertificate(_)))
+                (fault.when, fault.until, fault.what.properties().fails_calls_with(Kind::Certificate))
             }
         };
         // The monitoring is set up for the alerts that end a fault, and for the certificates that expire. If an operator

@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use models::requests::call::CallId;
 use models::world::{Fact, World};
 use sim_core::Time;
@@ -20,8 +20,10 @@ use sim_core::sim::{self, Observer};
 const TRACES_MAX: usize = 10_000;
 
 /// The observer that records the traces of one replication.
-pub struct Spans<'a> {
-    layout: Layout<'a>,
+pub struct Spans {
+    /// The names of the workloads and of the endpoints, by id.
+    workloads: Vec<String>,
+    endpoints: Vec<String>,
     every: u64,
     /// The attempts of each call in flight, with the call ID under which each was sent.
     open: BTreeMap<CallId, Vec<(CallId, Attempt)>>,
@@ -40,16 +42,18 @@ struct Node {
     children: Vec<Node>,
 }
 
-impl Spans<'_> {
+impl Spans {
     /// Creates an observer that traces one in `every` requests of `scenario`, up to 10,000 traces.
     ///
     /// # Panics
     ///
     /// If `every` is zero.
-    pub fn new(scenario: &Scenario, every: u64) -> Spans<'_> {
+    pub fn new(scenario: &Scenario, every: u64) -> Spans {
         assert!(every > 0, "`every` must be at least 1");
         let (open, forks, ended) = Default::default();
-        Spans { layout: Layout::of(scenario), every, open, forks, ended, last: None, traces: Vec::new() }
+        let workloads = scenario.workloads.keys().cloned().collect();
+        let endpoints = Layout::of(scenario).endpoint_names();
+        Spans { workloads, endpoints, every, open, forks, ended, last: None, traces: Vec::new() }
     }
 
     /// Returns the sampled traces, in the order in which their requests ended.
@@ -69,7 +73,7 @@ impl Spans<'_> {
         if !mix(number).is_multiple_of(self.every) || self.traces.len() == TRACES_MAX {
             return;
         }
-        let (workload, _) = self.layout.scenario.workloads.get_index(workload).expect("a workload of the scenario");
+        let workload = &self.workloads[workload];
         let mut calls = Vec::new();
         flatten(root, None, &mut calls);
         self.traces.push(Trace { number, workload: workload.clone(), calls });
@@ -82,7 +86,7 @@ fn flatten(node: Node, parent: Option<usize>, calls: &mut Vec<TracedCall>) {
     node.children.into_iter().for_each(|child| flatten(child, Some(at), calls));
 }
 
-impl Observer<World> for Spans<'_> {
+impl Observer<World> for Spans {
     fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
         match *fact {
             Fact::Sent { call, .. } => {
@@ -97,14 +101,14 @@ impl Observer<World> for Spans<'_> {
                     (attempt.waited_ns, attempt.replica) = (waited.as_nanos(), Some(replica.number()));
                 }
             }
-            Fact::Returned { service, endpoint, outcome, latency, call, parent, customer, number, .. } => {
+            Fact::Returned { endpoint, outcome, latency, call, parent, customer, number, .. } => {
                 let attempts = self.open.remove(&call).unwrap_or_default();
                 attempts.iter().for_each(|(by, _)| _ = self.forks.remove(by));
                 let node = Node {
                     call: TracedCall {
                         number,
                         parent: None,
-                        target: self.layout.endpoint_name(service, endpoint),
+                        target: self.endpoints[usize::from(endpoint.0)].clone(),
                         from_ns: now.as_nanos() - latency.as_nanos(),
                         to_ns: now.as_nanos(),
                         outcome: outcome.label().to_owned(),

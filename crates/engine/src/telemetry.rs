@@ -11,8 +11,8 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use language::schema::{LIMIT_DEFAULT, Monitoring, Propagation};
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{LIMIT_DEFAULT, Monitoring, Propagation};
 use models::outcome::Outcome;
 use models::requests::call::CallId;
 use models::service::{ReplicaId, ServiceId};

@@ -6,6 +6,8 @@
 //!
 //! A recurring fault is removed as a whole, so its single injections are not tested. Increases within recorded or
 //! bursty traffic are not tested either, nor are the system's own actions, such as scaling in.
+//!
+//! Confirmation is optional in `run`, because it takes up to [`RUNS_MAX`] more runs.
 
 mod counterfactuals;
 mod removable_events;
@@ -14,9 +16,9 @@ mod trigger_search;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::run::replay;
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use sim_core::order::Order;
 use sim_core::results::Results;
 use sim_core::trigger::{Attribution, Event};

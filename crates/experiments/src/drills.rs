@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use language::Loaded;
-use language::schema::Scenario;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
 use sim_core::SimDuration;
 
 /// How long a fault injected into a dependency lasts.
@@ -174,7 +174,7 @@ impl<Load> Kind<Load> {
 
     fn faults(&self, loaded: &Loaded, injection: &Injection) -> String {
         let scenario = &loaded.scenario;
-        let has_real_nodes = scenario.nodes.keys().any(|pool| !loaded.inputs.extensions.node_names(pool).is_empty());
+        let has_real_nodes = scenario.nodes.values().any(|pool| !pool.names.is_empty());
         let on_all = |what: &str, lasts| injection.fault(what, "", lasts, "");
         let on_one = |what: &str| injection.fault(what, ", count: 1", None, "");
         match (self, &injection.zone) {

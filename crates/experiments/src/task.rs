@@ -6,9 +6,9 @@
 
 use std::path::Path;
 
-use language::schema::{Scenario, Service, Task};
-use language::text::{Code, Diagnostic, Diagnostics, Source};
-use language::{Loaded, outages};
+use gameday_spec::schema::{Scenario, Service, Task};
+use gameday_spec::text::{Code, Diagnostic, Diagnostics, Source};
+use gameday_spec::{Loaded, outages};
 use serde::Serialize;
 use sim_core::condition::Condition;
 use sim_core::metric;
@@ -65,10 +65,8 @@ impl Attempt {
             return Err(Diagnostic::new(Code::MissingField, file, "this scenario has no task").help(help).into());
         };
         let text = outages::text(&task.of).expect("the name has been checked");
-        let Loaded { scenario: outage, inputs, .. } = language::parse(&Source::new(&task.of, text), Path::new(""))?;
-        let extension =
-            inputs.extensions.differences(&changed.inputs.extensions).first().map(|path| format!("changing {path}"));
-        if let Some(change) = changed.scenario.unfair_change(&outage).or(extension) {
+        let outage = gameday_spec::parse(&Source::new(&task.of, text), Path::new(""))?.scenario;
+        if let Some(change) = changed.scenario.unfair_change(&outage) {
             let message = format!("{change} does not count as a fix for {}", task.of);
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";
             return Err(Diagnostic::new(Code::InvalidValue, file, message).help(help).into());

@@ -1,4 +1,7 @@
 //! Sorts the input files by format, and runs the readers and the inference steps in order.
+//!
+//! The readers fill a `System`, whose values carry their `Origin`. `field_accounting` then reports every field that did
+//! not reach the scenario, unless `fields` lists it as harmless.
 
 use std::collections::BTreeMap;
 

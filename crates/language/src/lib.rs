@@ -1,17 +1,16 @@
-//! Parses and validates gameday scenario files.
-//!
-//! ```text
-//! text ──▶ schema ──▶ validate ──▶ layout
-//! ```
+//! Parses and validates gameday scenario files, with the types that earlier releases offered.
 //!
 //! - [`parse`] turns a [`Source`] into a validated scenario, or into diagnostics with locations.
 //! - [`Template`] derives many variants of one scenario, without parsing it again.
-//! - [`schema`] defines every field of a scenario, and [`catalog`] describes them for `gameday list`.
+//! - [`schema`] has the fields of a scenario, and [`extensions`] the settings that are newer than those types.
 //! - [`text`] reads RON, applies `--set` overrides and renders diagnostics.
 //! - [`layout`] maps names to the IDs that the simulation uses.
 //!
-//! `gameday-analysis` runs the result. This is a separate crate because the schema's deserializers are slow to
-//! compile. The file format is documented in `docs/reference/`.
+//! The `scenarios` package runs the result. The file format is documented in `docs/reference/`.
+//!
+//! This whole package is the library's boundary. gameday itself uses the internal types of `gameday-spec`, and each
+//! function here converts its arguments to them. A conversion copies the scenario. If that has
+//! extensions, it passes through its text, in which a percentage has twelve significant digits.
 //!
 //! # Example
 //!
@@ -30,165 +29,69 @@
 //! let loaded = language::parse(&source, Path::new(".")).unwrap();
 //! assert_eq!(loaded.scenario.services["shop"].replica_count(), 3);
 //! ```
+#![allow(clippy::disallowed_types, reason = "this package defines and converts the released types")]
+
+pub mod extensions;
+pub mod inputs;
+pub mod layout;
+mod loaded;
+pub mod schema;
+mod template;
+pub mod validate;
 
 use std::path::Path;
 
-pub mod bundles;
-pub mod catalog;
-mod csv_recordings;
-mod data_files;
-pub mod extensions;
+use gameday_algorithms::released::Released;
+pub use gameday_spec::{DataFiles, bundles, catalog, description, outages, series};
 #[doc(hidden)]
-pub mod guessed_unknowns;
-pub mod inputs;
-pub mod layout;
-mod named_targets;
-mod scenario_template;
-pub mod schema;
-pub mod series;
-pub mod text;
+pub use gameday_spec::{SCRIPTING_HASH, SOURCE_HASH};
+
+use self::extensions::Extensions;
+pub use self::loaded::Loaded;
 #[doc(hidden)]
-pub mod unknown_values;
-pub mod validate;
+pub use self::loaded::{internal_parts, released_or_error};
+use self::schema::Scenario;
+pub use self::template::Template;
+use self::text::{Diagnostics, Outline, Source};
 
-pub use data_files::DataFiles;
-use extensions::Extensions;
-pub use gameday_syntax::outages;
-use inputs::Inputs;
-pub use scenario_template::Template;
-use schema::{Fault, Scenario};
-use text::{Diagnostic, Diagnostics, Guess, Source};
-
-/// A validated scenario that is ready to run.
-#[derive(Clone, Debug)]
-pub struct Loaded {
-    /// The scenario, with defaults filled in.
-    pub scenario: Scenario,
-    /// The data files that the scenario refers to.
-    pub inputs: Inputs,
-    /// The text of the scenario, composed and with overrides applied.
-    pub text: String,
-    /// The input values that are assumptions rather than measurements, marked `// guess` in the file.
-    pub guesses: Vec<Guess>,
-}
-
-impl Loaded {
-    /// Fills in the defaults of a valid `scenario`.
-    fn new(mut scenario: Scenario, mut inputs: Inputs, source: &Source) -> Loaded {
-        scenario.fill_in();
-        let tree = source.tree_with_guesses();
-        let marked = tree.iter().flat_map(|tree| source.marked_lines_of(tree));
-        let guesses = Vec::from_iter(marked.map(|marked| marked.guess));
-        if let Some(tree) = tree.filter(|_| !guesses.is_empty()) {
-            inputs.extensions.guessed = guessed_unknowns::of(&scenario, &inputs, &tree);
-        }
-        Loaded { scenario, inputs, text: source.text().to_owned(), guesses }
-    }
-
-    /// Serialises the scenario to RON, including all defaults and its [`extensions`].
-    pub fn written(&self) -> String {
-        self.inputs.extensions.add_to(self.scenario.written())
-    }
-
-    /// A copy without faults, operator actions, releases or pipelines, and without their [`extensions`]. Its `text` is
-    /// unchanged.
+/// Reads, overrides and parses RON text, and reports errors in it.
+pub mod text {
     #[doc(hidden)]
-    pub fn uneventful(&self) -> Loaded {
-        let mut inputs = self.inputs.clone();
-        for section in ["faults", "actions", "releases", "pipelines"] {
-            inputs.extensions.remove(section);
-        }
-        inputs.extensions.trust_guesses();
-        Loaded { scenario: self.scenario.uneventful(), inputs, text: self.text.clone(), guesses: self.guesses.clone() }
-    }
+    pub use gameday_spec::text::deserialize;
+    pub use gameday_spec::text::{
+        Code, Diagnostic, Diagnostics, GUESS, Guess, Member, Outline, Problem, SIZE_MAX, Source, closest, did_you_mean,
+        key, parse, write, write_explained,
+    };
 }
 
-/// Parses and validates a scenario. Paths of data files and of extended files are relative to `folder`. The metric names in `expect` are not
-/// checked here, because `gameday-analysis` defines them.
+/// Parses and validates a scenario. Paths of data files and of extended files are relative to `folder`. The metric
+/// names in `expect` are not checked here.
 ///
 /// # Errors
 ///
-/// The first syntax or type error, or else every validation error, each with its location.
+/// The first syntax or type error, or else every validation error, each with its location. It is also an error if the
+/// scenario has a type of fault, or another variant, that is newer than the types of [`schema`].
 pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
-    let source = source.clone().composed(folder, outages::OUTAGES)?;
-    check(Scenario::without_extensions(&source)?, &source, DataFiles::in_folder(folder))
+    released_or_error(&gameday_spec::parse(source, folder)?, source.name())
 }
 
-/// Reads the data files of a scenario that was parsed from `source`, and validates it.
+/// Reads the data files of a scenario that was parsed from `source`, and validates it. Its [`extensions`] are read from
+/// `source`.
 ///
 /// # Errors
 ///
 /// Every validation error, each with its location.
-pub fn check(mut scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
-    let extensions = Extensions::read(source)?;
-    let mut problems = named_targets::resolve(&mut scenario, &extensions, source);
-    let inputs = Inputs::read_from(&scenario, extensions, files);
-    if problems.is_empty() {
-        problems = validate::validate(&scenario, &inputs);
+pub fn check(scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Result<Loaded, Diagnostics> {
+    // A program that has built its own scenario can pass a text without fields, which only names the diagnostics.
+    let has_fields =
+        Outline::parse(source.text()).is_ok_and(|outline| !outline.root.entries().unwrap_or_default().is_empty());
+    let mut extensions = Extensions::default();
+    if has_fields {
+        let composed = source.clone().composed(&files.path(""), outages::OUTAGES)?;
+        let written = gameday_spec::schema::Scenario::from_source(&composed)?;
+        (_, extensions) = Extensions::split(&written).map_err(|error| loaded::new_variant(&error, source.name()))?;
     }
-    if !problems.is_empty() {
-        return Err(Diagnostics::locate(&problems, source));
-    }
-    Ok(Loaded::new(scenario, inputs, source))
+
+    let whole = extensions.apply_to(scenario.to_internal());
+    released_or_error(&gameday_spec::check(whole, source, files)?, source.name())
 }
-
-/// Returns the `description` field of a scenario.
-///
-/// # Errors
-///
-/// The first syntax or type error.
-pub fn description(source: &Source) -> Result<String, Diagnostic> {
-    Scenario::without_extensions(source).map(|scenario| scenario.description)
-}
-
-impl Fault {
-    /// Parses a fault without validating it.
-    ///
-    /// # Errors
-    ///
-    /// The first syntax or type error.
-    #[inline(never)]
-    pub fn from_source(source: &Source) -> Result<Fault, Diagnostic> {
-        text::deserialize(source)
-    }
-}
-
-impl Scenario {
-    /// Parses a scenario without validating it.
-    ///
-    /// Prefer this to the generic [`text::parse`], which compiles the whole deserializer again in the calling crate.
-    ///
-    /// # Errors
-    ///
-    /// The first syntax or type error.
-    #[inline(never)]
-    pub fn from_source(source: &Source) -> Result<Scenario, Diagnostic> {
-        text::deserialize(&extensions::remove_optional_from(source))
-    }
-
-    /// Parses a scenario without validating it, skipping the settings declared in [`extensions`], which [`check`] reads
-    /// later. [`from_source`](Self::from_source) rejects those that change the simulation.
-    #[doc(hidden)]
-    pub fn without_extensions(source: &Source) -> Result<Scenario, Diagnostic> {
-        text::deserialize(&extensions::remove_from(source))
-    }
-
-    /// Serialises the scenario to RON, including all defaults. Use [`Loaded::written`] to include its [`extensions`]
-    /// too.
-    pub fn written(&self) -> String {
-        text::write("Scenario", self)
-    }
-
-    /// Serialises the scenario to RON, and marks each value that `source` omits with `// default`. If `source` is
-    /// composed, the other values are marked with their file and line.
-    pub fn explained(&self, source: &Source) -> String {
-        text::write_explained("Scenario", self, source)
-    }
-}
-
-/// A hash of the sources of this crate that affect simulation results.
-#[doc(hidden)]
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
-
-#[doc(hidden)]
-pub use scripting::SOURCE_HASH as SCRIPTING_HASH;

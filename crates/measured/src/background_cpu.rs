@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use gameday_spec::schema::split_reference;
+use gameday_spec::text::Source;
+use gameday_spec::unknown_values::HOST;
 use gameday_syntax::tree::Item;
-use language::schema::split_reference;
-use language::text::Source;
-use language::unknown_values::HOST;
 
 use crate::base_scenario::Base;
 use crate::formatting::duration;

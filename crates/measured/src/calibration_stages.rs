@@ -1,13 +1,20 @@
 //! Runs the calibration stages twice. The first pass fits the first three quarters of the recording and validates the
 //! result against the last quarter. The second pass fits the whole recording.
+//!
+//! The final scenario is that of the second pass, so that it has the rare routes of the last quarter too. Calibration
+//! starts from a scenario, not from the description of an import, because `--into` has only a scenario.
+//!
+//! Queueing time is removed by simulation, unless spans show the wait, because a formula would not cover pools, event
+//! loops or CPU limits. Missing evidence gives the lower capacity: for example, a service's own time counts as CPU
+//! time.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Code, Diagnostics, Problem, Source};
+use gameday_spec::unknown_values::{HOST, set_host};
 use gameday_syntax::tree::Item;
-use language::schema::Scenario;
-use language::text::{Code, Diagnostics, Problem, Source};
-use language::unknown_values::{HOST, set_host};
 use telemetry::Interval;
 use telemetry::load_tests::LoadTest;
 
@@ -35,7 +42,7 @@ pub(crate) fn calibrate(
 ) -> Result<Calibration, Diagnostics> {
     let cleaned = crate::background_cpu::removed(source);
     let source = cleaned.as_ref().unwrap_or(source);
-    let scenario = Scenario::without_extensions(source)?;
+    let scenario = Scenario::from_source(source)?;
     if !scenario.services.is_empty() && !scenario.workloads.is_empty() {
         gameday_analysis::parse(source, folder)?;
     }
@@ -98,7 +105,7 @@ pub(crate) fn calibrate(
 
 /// The traffic of the busiest entry point as a load test. `None` if its rate is unknown.
 pub(crate) fn load_test(source: &Source, evidence: Evidence<'_>, seconds: f64) -> Option<LoadTest> {
-    let scenario = Scenario::without_extensions(source).ok()?;
+    let scenario = Scenario::from_source(source).ok()?;
     let model = infer(&Base::new(source, &scenario).ok()?, evidence, Part::All);
     let observed = model.workloads.iter().map(|own| &own.observed).max_by(|a, b| a.count.total_cmp(&b.count))?;
     let count = observed.rate? * seconds;

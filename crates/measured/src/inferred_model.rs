@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_spec::schema::ServiceRole;
 pub(crate) use gameday_syntax::tree::Provenance as Mark;
-use language::schema::ServiceRole;
 use telemetry::Latency;
 
 use crate::distribution_fit::Shape;

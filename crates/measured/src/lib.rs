@@ -12,6 +12,7 @@
 //! # Example
 //!
 //! ```
+//! # use gameday_spec as language;
 //! use language::text::Source;
 //!
 //! let line = |second| format!("::1 - - [10/Oct/2025:13:55:{second:02} +0000] \"GET /cart HTTP/1.1\" 200 512 0.025\n");
@@ -53,7 +54,7 @@ use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
 
-use language::text::{Diagnostics, Source};
+use gameday_spec::text::{Diagnostics, Source};
 use telemetry::load_tests::LoadTest;
 use telemetry::{ReadOptions, Telemetry};
 

@@ -138,7 +138,7 @@ impl LoadProfile {
     /// Returns the highest mean request rate over any 30 s window, or the mean of the whole recording if that is
     /// shorter. Only rates up to this one count as validated.
     pub(crate) fn sustained(&self) -> f64 {
-        language::schema::Calibration::sustained_rate(&self.steps, self.seconds)
+        gameday_spec::schema::Calibration::sustained_rate(&self.steps, self.seconds)
     }
 
     /// Returns the profile's peak rate if it is a brief spike, that is, more than `SPIKE_FACTOR` times the highest

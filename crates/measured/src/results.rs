@@ -1,6 +1,6 @@
 //! The result types of reading telemetry and of calibration.
 
-use language::text::Source;
+use gameday_spec::text::Source;
 
 use crate::Unknown;
 

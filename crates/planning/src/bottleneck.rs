@@ -4,9 +4,9 @@
 //! load. A caller whose workers wait for a dependency looks as busy as that dependency, but scaling up the caller
 //! raises the maximum load less.
 
-use language::layout::{Caller, each_call};
-use language::schema::{Scenario, split_reference};
-use models::policy::CallPolicy;
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::{Scenario, split_reference};
+use models::spec::CallPolicy;
 
 use crate::load_limit_search::Limit;
 use crate::results::Bottleneck;

@@ -207,7 +207,7 @@ impl<'a> CapacityAnalysis<'a> {
     /// Tests `point` across the ranges of the unknowns. Returns `None` if there are none.
     fn across_ranges(&self, point: &Point, replications: u32) -> Result<Option<PointOutcome>, Halt> {
         let system = self.system;
-        let has_unknowns = !system.scenario().open_unknowns(&system.question.loaded.inputs).is_empty();
+        let has_unknowns = !system.question.loaded.inputs.open_unknowns(system.scenario()).is_empty();
         has_unknowns.then(|| system.runner.assuming(Assumed::Nothing, || system.test(point, replications))).transpose()
     }
 

@@ -1,7 +1,7 @@
 //! Builds the scenario overrides that simulate losing a pod, node or zone during a capacity analysis.
 
-use language::schema::{During, Scenario};
-use language::text::key;
+use gameday_spec::schema::{During, Scenario};
+use gameday_spec::text::key;
 use sim_core::SimDuration;
 
 use crate::capacity_settings::Survive;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use gameday_analysis::Template;
-use language::Loaded;
-use language::schema::Scenario;
-use language::text::{Diagnostics, Outline, key};
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Diagnostics, Outline, key};
 use sim_core::{Rate, Ratio};
 
 /// The default relative precision with which the search determines the maximum sustainable load.
@@ -36,6 +36,8 @@ pub struct Question {
     /// The folder of the scenario's data files.
     pub(crate) folder: PathBuf,
     pub(crate) loaded: Loaded,
+    /// The released form of `loaded`, once a program has asked for it.
+    pub(crate) released: OnceLock<language::Loaded>,
     /// The override that adds the default checks, if the scenario has none of its own.
     pub(crate) default_checks: Option<String>,
     /// The services that set `pod.cpu` explicitly in the file, instead of using the default CPU request.
@@ -105,12 +107,14 @@ impl Question {
             template: Arc::new(template),
             folder,
             loaded,
+            released: OnceLock::new(),
             default_checks,
         })
     }
 
     /// The scenario, with the default checks if it has none of its own.
-    pub fn loaded(&self) -> &Loaded {
+    #[doc(hidden)]
+    pub fn internal_scenario(&self) -> &Loaded {
         &self.loaded
     }
 }

@@ -2,9 +2,9 @@
 
 use gameday_analysis::Template;
 use gameday_analysis::assessment::break_even;
+use gameday_spec::text::Source;
 use gameday_syntax::guess::MarkedLines;
 use gameday_syntax::tree::Item;
-use language::text::Source;
 
 use crate::guessed_values::{GuessedValue, changed};
 use crate::results::{GuessEffect, Guesses};

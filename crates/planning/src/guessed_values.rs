@@ -1,9 +1,9 @@
 //! Scales the values that are marked as guesses.
 
+use gameday_spec::Loaded;
+use gameday_spec::guessed_unknowns::GuessedQuantity;
+use gameday_spec::text::Source;
 use gameday_syntax::tree::Item;
-use language::Loaded;
-use language::guessed_unknowns::GuessedQuantity;
-use language::text::Source;
 use sim_core::{Bytes, Rate, SimDuration};
 
 /// The integer fields that are scaled.

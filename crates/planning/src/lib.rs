@@ -35,6 +35,7 @@ mod load_limit_range;
 mod load_limit_search;
 mod load_scaling;
 mod overload_recovery;
+mod released;
 mod results;
 pub mod review;
 mod sizing;

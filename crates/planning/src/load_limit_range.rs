@@ -1,7 +1,7 @@
 //! Finds how far the unknowns of a scenario move its load limit, and the bound that the utilisation law puts on it.
 
 use gameday_analysis::assessment::End;
-use language::schema::Unknown;
+use gameday_spec::schema::Unknown;
 
 use crate::load_limit_search::{Found, Grid, Limit, Search};
 use crate::load_scaling::rounded;
@@ -29,7 +29,7 @@ pub(crate) fn find(
     limit: &Limit,
     unit_rate: f64,
 ) -> Result<Option<LimitRange>, Halt> {
-    let unknowns = system.scenario().open_unknowns(&system.question.loaded.inputs);
+    let unknowns = system.question.loaded.inputs.open_unknowns(system.scenario());
     let at = |end: End, unknowns: &[(&String, &Unknown)]| {
         Assumed::Values(unknowns.iter().map(|(name, own)| ((*name).clone(), end.value(&own.range))).collect())
     };

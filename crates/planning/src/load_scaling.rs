@@ -1,8 +1,9 @@
 //! Builds the scenario overrides that scale the load of workloads.
 
-use language::schema::{Scenario, Workload};
-use language::text::{self, did_you_mean, key};
-use models::traffic::{Arrivals, Profile};
+use gameday_spec::schema::{Scenario, Workload};
+use gameday_spec::text::{self, did_you_mean, key};
+use models::spec::Arrivals;
+use models::traffic::Profile;
 use sim_core::{Rate, Ratio, SimDuration, Time};
 
 use crate::variant_results::Trial;

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use gameday_analysis::Template;
-use language::Loaded;
-use language::schema::Scenario;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
 use sim_core::condition::ConditionKind;
 
 use crate::capacity_loss::{self, Loss};
@@ -203,12 +203,12 @@ fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
 }
 
 /// The overrides that remove all faults, actions and releases. The pods of a rollout that is under way are placed afresh.
-pub(crate) fn without_events(Loaded { scenario, inputs, .. }: &Loaded) -> Vec<String> {
-    let is_rolling = |name: &&String| inputs.extensions.running(name).iter().any(|pod| pod.version.is_some());
+pub(crate) fn without_events(Loaded { scenario, .. }: &Loaded) -> Vec<String> {
+    let is_rolling = |name: &&String| scenario.services[*name].initial_pods().iter().any(|pod| pod.version.is_some());
     let rolling = scenario
         .services
         .keys()
         .filter(is_rolling)
-        .map(|name| format!("services.{}.running=[]", language::text::key(name)));
+        .map(|name| format!("services.{}.running=[]", gameday_spec::text::key(name)));
     ["faults=[]", "actions=[]", "releases=[]", "pipelines={}"].map(String::from).into_iter().chain(rolling).collect()
 }

@@ -8,9 +8,9 @@ use std::{fmt, io};
 
 use gameday_analysis::{Template, record};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
-use language::Loaded;
-use language::text::Diagnostics;
-use language::unknown_values::assume;
+use gameday_spec::Loaded;
+use gameday_spec::text::Diagnostics;
+use gameday_spec::unknown_values::assume;
 use sim_core::rng::mix;
 
 use crate::variant_results::{Replication, Trial};
@@ -126,14 +126,14 @@ impl Assumed {
 
     /// The scenario with the assumed values.
     fn apply(&self, mut loaded: Loaded) -> Result<Loaded, String> {
-        let unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
+        let unknowns = loaded.inputs.open_unknowns(&loaded.scenario);
         match self {
             Assumed::Values(values) if !unknowns.is_empty() => {
                 let values = unknowns.iter().filter_map(|(name, own)| Some((&own.range, values.get(*name)?.as_str())));
                 let (scenario, inputs) = assume(&loaded.scenario, &loaded.inputs, &Vec::from_iter(values))?;
                 return Ok(Loaded { scenario, inputs, text: loaded.text, guesses: Vec::new() });
             }
-            Assumed::Guesses if !unknowns.is_empty() => loaded.inputs.extensions.trust_guesses(),
+            Assumed::Guesses if !unknowns.is_empty() => loaded.inputs.guessed_unknowns.clear(),
             _ => {}
         }
         Ok(loaded)

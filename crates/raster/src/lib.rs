@@ -1,7 +1,8 @@
 //! Paints the SVG of a chart as PNG. It is a crate of its own so that its pixel loops are optimised.
 //!
 //! A chart has only rectangles, lines with round joins, discs, polygons and text, in few colours. Painting just those takes
-//! a fifth of the time of a general renderer. Anything else is left to the caller.
+//! a fifth of the time of a general renderer. plotters would be fast too, but draws text poorly. Anything else is left to the
+//! caller. The tests use resvg as the reference.
 
 mod canvas;
 mod glyphs;

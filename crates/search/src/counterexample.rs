@@ -12,17 +12,18 @@ use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, channel};
 
 use gameday_analysis::derived_metrics;
-use language::Loaded;
-use language::layout::{Caller, each_call};
-use language::schema::{Expect, LIMIT_DEFAULT, Scenario};
+use gameday_spec::Loaded;
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::{Expect, LIMIT_DEFAULT, Scenario};
 use models::component::{ComponentId, Effect, SideEffect};
-use models::policy::CallPolicy;
 use models::requests::call::CallId;
+use models::spec::CallPolicy;
 use models::world::{Event, Fact, World};
 use sim_core::{Observer, SimDuration, Time, harm, metric};
 
+use crate::Finding;
 use crate::goal::counted;
-use crate::{Finding, Subject};
+use crate::searched_scenario::SearchedScenario;
 
 /// The trace of one request that violated a goal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -315,7 +316,11 @@ impl EffectObserver for RequestTracer<'_> {
 /// Traces the first request that violates the finding's goal only when the finding's faults are injected.
 ///
 /// Returns `None` if no single request does, or if `stop` is set.
-pub fn trace_counterexample(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<CounterexampleTrace> {
+pub fn trace_counterexample(
+    subject: &SearchedScenario,
+    finding: &Finding,
+    stop: &AtomicBool,
+) -> Option<CounterexampleTrace> {
     let broken = subject.load(&finding.text).ok()?;
     let baseline = subject.variant(&subject.control(&finding.case)).ok()?.0;
     let expect = subject.check(&finding.goal, &finding.case)?;

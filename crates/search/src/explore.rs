@@ -2,6 +2,10 @@
 //! schedules in rounds. A violation is confirmed on a second seed and shrunk.
 //!
 //! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads.
+//!
+//! A search stores its own trials instead of the cells of a study, because it needs checks on time windows and abstract
+//! states, which cells lack. It names a single point of failure instead of removing it, which would only confirm the
+//! obvious.
 
 mod confirm_violation;
 mod shrink;
@@ -24,7 +28,7 @@ use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
 use crate::outcome::{Finding, Missed, Outcome};
 use crate::run_record::{CompletedRun, SearchTrial};
-use crate::searched_scenario::{Case, Edits, Subject};
+use crate::searched_scenario::{Case, Edits, SearchedScenario};
 use crate::state_coverage::magnitude;
 use crate::tested_scope::Scope;
 
@@ -70,7 +74,7 @@ pub enum Strategy {
 type Job = (Edits, u32);
 
 struct FaultSearch<'a> {
-    subject: &'a mut Subject,
+    subject: &'a mut SearchedScenario,
     limits: &'a Limits<'a>,
     strategy: Strategy,
     explorer: Explorer<Vec<ScheduledFault>>,
@@ -87,16 +91,6 @@ struct FaultSearch<'a> {
     scope: Scope,
 }
 
-/// Searches for a fault schedule that violates a goal. Calls [`explore`] with the default strategy and drops the
-/// [`Scope`].
-///
-/// # Errors
-///
-/// If the store cannot be written.
-pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limits<'_>) -> io::Result<Outcome> {
-    explore(subject, known, limits, Strategy::default()).map(|(outcome, _)| outcome)
-}
-
 /// Searches for a fault schedule that violates a goal, using the current rayon thread pool. The `known` schedules of
 /// earlier findings are tried first.
 ///
@@ -106,7 +100,7 @@ pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limit
 ///
 /// If the store cannot be written.
 pub fn explore(
-    subject: &mut Subject,
+    subject: &mut SearchedScenario,
     known: &[Vec<ScheduledFault>],
     limits: &Limits<'_>,
     strategy: Strategy,
@@ -151,7 +145,7 @@ pub fn explore(
 }
 
 /// The search leaves out the scenario's own faults. If the scenario fails with them, finding nothing is no pass.
-fn own_failure(subject: &Subject, limits: &Limits<'_>) -> Option<Condition> {
+fn own_failure(subject: &SearchedScenario, limits: &Limits<'_>) -> Option<Condition> {
     let is_left_out = !subject.given.scenario.faults.is_empty() && !subject.keeps_faults;
     let record = is_left_out.then(|| record::simulate(&subject.given, 0, None, &(), limits.stop))??;
     let assessment = assess_stored([&record.evidence]).filter(|found| !found.is_eligible())?;

@@ -190,8 +190,8 @@ impl ScheduledFault {
 
 #[cfg(test)]
 mod tests {
-    use language::schema::Scenario;
-    use language::text::Source;
+    use gameday_spec::schema::Scenario;
+    use gameday_spec::text::Source;
 
     use super::*;
 

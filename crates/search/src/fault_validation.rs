@@ -1,9 +1,9 @@
 //! Finds which faults are valid in a scenario, without validating the whole scenario once per fault.
 
-use language::Loaded;
-use language::schema::Fault;
-use language::text::Source;
-use language::validate::valid_faults;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Fault;
+use gameday_spec::text::Source;
+use gameday_spec::validate::valid_faults;
 
 use crate::fault::{Extent, Kind, ScheduledFault};
 
@@ -15,9 +15,7 @@ pub(crate) struct Validator<'a> {
 
 impl<'a> Validator<'a> {
     pub(crate) fn new(given: &'a Loaded) -> Validator<'a> {
-        let mut copy = given.clone();
-        copy.inputs.extensions.remove("faults");
-        Validator { given, copy }
+        Validator { given, copy: given.clone() }
     }
 
     /// Keeps only the valid `faults`. All must be of one kind, and differ only in their target, how much of it they
@@ -56,7 +54,7 @@ impl<'a> Validator<'a> {
 
 #[cfg(test)]
 mod tests {
-    use language::schema::Scenario;
+    use gameday_spec::schema::Scenario;
 
     use super::*;
     use crate::fault::{Effect, KINDS};
@@ -71,7 +69,7 @@ mod tests {
             let is_valid = |fault: &ScheduledFault| {
                 let faults = vec![Fault::from_source(&Source::new("", fault.written())).unwrap()];
                 let problems =
-                    language::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
+                    gameday_spec::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
                 problems.iter().all(|problem| !problem.path.starts_with("faults"))
             };
             for (kind, _, effect) in KINDS.into_iter().filter(|(kind, ..)| *kind != Kind::Load) {

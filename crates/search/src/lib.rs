@@ -38,6 +38,7 @@ mod fault_validation;
 mod goal;
 mod incident_goals;
 mod outcome;
+mod released;
 mod run_comparison;
 mod run_record;
 mod schedule_space;
@@ -46,14 +47,22 @@ mod state_coverage;
 mod surviving_replicas;
 mod tested_scope;
 
-pub use counterexample::{CounterexampleTrace, trace_counterexample};
-pub use explore::{Limits, Strategy, explore, hunt};
+pub use counterexample::CounterexampleTrace;
+pub use explore::{Limits, Strategy};
 pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use incident_goals::Incident;
 pub use outcome::{Finding, Missed, Outcome};
-pub use searched_scenario::Subject;
+pub use released::{Subject, explore, hunt, trace_counterexample};
 pub use tested_scope::{Scope, Untested};
+
+/// The search on the internal types of a scenario, which gameday itself uses.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::counterexample::trace_counterexample;
+    pub use crate::explore::explore;
+    pub use crate::searched_scenario::SearchedScenario;
+}
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `CounterexampleTrace`")]

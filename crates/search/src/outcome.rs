@@ -6,7 +6,7 @@ use sim_core::results::{DegradedPeriod, Verdict};
 
 use crate::fault::ScheduledFault;
 use crate::goal::{Goal, Measured};
-use crate::searched_scenario::{Case, Subject};
+use crate::searched_scenario::{Case, SearchedScenario};
 use crate::tested_scope::Scope;
 
 /// A goal that is violated without any fault.
@@ -48,7 +48,8 @@ pub struct Finding {
 impl Finding {
     /// Returns the index of the incident that violates the goal. `incidents` must come from a run of the reproducing
     /// scenario, [`text`](Self::text).
-    pub fn incident(&self, subject: &Subject, incidents: &[DegradedPeriod]) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn incident_in(&self, subject: &SearchedScenario, incidents: &[DegradedPeriod]) -> Option<usize> {
         let check = subject.check(&self.goal, &self.case)?;
         let (from, until) = subject.window(&self.case, check.during);
         let named = check.slo.or(check.metric).unwrap_or_default();

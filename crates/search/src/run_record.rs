@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use gameday_analysis::assessment::{CheckId, assess};
 use gameday_analysis::record::{self, RunRecord};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Record, once};
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::Time;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::Verdict;
@@ -18,7 +18,7 @@ use crate::explore::Limits;
 use crate::goal::Measured;
 use crate::incident_goals::Incident;
 use crate::run_comparison::{RunSummary, RunSummaryCollector};
-use crate::searched_scenario::{Edits, Subject};
+use crate::searched_scenario::{Edits, SearchedScenario};
 use crate::state_coverage::States;
 
 /// The line that separates what only a search records from the record that all commands store.
@@ -52,7 +52,7 @@ pub(crate) enum SearchTrial {
 impl SearchTrial {
     /// Returns the stored result for this replication of the edited scenario, or simulates it if none is stored.
     pub(crate) fn load_or_run(
-        subject: &Subject,
+        subject: &SearchedScenario,
         edits: &Edits,
         replication: u32,
         limits: &Limits<'_>,
@@ -85,7 +85,7 @@ impl StoredRun {
         Some(StoredRun { record, summary: observers.1.finish(), states: observers.0.coverage })
     }
 
-    fn assess(self, subject: &Subject) -> SearchTrial {
+    fn assess(self, subject: &SearchedScenario) -> SearchTrial {
         let Some(evidence) = self.record.evidence.filter(|evidence| evidence.incomplete.is_none()) else {
             return SearchTrial::Oversized;
         };

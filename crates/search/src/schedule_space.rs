@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use language::Loaded;
-use language::schema::{Scenario, Search};
-use models::component::Component;
+use gameday_spec::Loaded;
+use gameday_spec::schema::{Scenario, Search};
+use models::spec::Component;
 use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, Time};

@@ -8,10 +8,10 @@ use std::sync::{Arc, OnceLock};
 
 use gameday_analysis::Template;
 use gameday_experiments::study::Fingerprint;
-use language::Loaded;
-use language::schema::{During, Expect, Scenario, Service};
-use language::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
-use models::component::Component;
+use gameday_spec::Loaded;
+use gameday_spec::schema::{During, Expect, Scenario, Service};
+use gameday_spec::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
+use models::spec::Component;
 use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
@@ -43,7 +43,7 @@ const REPLICAS_MIN: u32 = 2;
 
 /// A scenario, its goals, and the faults that may be injected.
 #[derive(Clone)]
-pub struct Subject {
+pub struct SearchedScenario {
     /// The scenario that every case is derived from.
     template: Arc<Template>,
     folder: PathBuf,
@@ -144,14 +144,14 @@ fn for_every_run(scenario: &Scenario) -> Edits {
     checked.chain(unwanted.map(|(field, _)| format!("{field}=false"))).chain(score).collect()
 }
 
-impl Subject {
+impl SearchedScenario {
     /// Loads the scenario `file` with `overrides` and parses the goals in `asked`. If `asked` is empty, the default
     /// goals apply.
     ///
     /// # Errors
     ///
     /// If the file or a goal is invalid, or no fault can be drawn.
-    pub fn read(file: &str, overrides: &[String], asked: &[String]) -> Result<Subject, Diagnostics> {
+    pub fn read(file: &str, overrides: &[String], asked: &[String]) -> Result<SearchedScenario, Diagnostics> {
         let folder = Path::new(file).parent().unwrap_or(Path::new("")).to_owned();
         let template = Template::read(file, overrides)?;
         let given = template.load(&[])?;
@@ -174,7 +174,7 @@ impl Subject {
         let duration = scenario.duration;
         let template = Arc::new(template);
         let own = OnceLock::new();
-        let mut subject = Subject {
+        let mut subject = SearchedScenario {
             template,
             folder,
             own,
@@ -187,7 +187,7 @@ impl Subject {
             faults,
         };
         subject.duration = duration.max(subject.duration_least(subject.faults.between.1));
-        let control = |subject: &Subject| subject.control(&subject.case(Vec::new()));
+        let control = |subject: &SearchedScenario| subject.control(&subject.case(Vec::new()));
         subject.keeps_faults = subject.template.load(&control(&subject)).is_err();
         if subject.keeps_faults && subject.template.load(&control(&subject)).is_err() {
             // Load the edited text to report its errors, so that they point into the file rather than at overrides that
@@ -320,7 +320,7 @@ impl Subject {
     ///
     /// That applies only to permanent harm. The search's faults all end, so the system must recover from other harm.
     pub(crate) fn allows(&self, Incident { harm, subject, .. }: &Incident) -> bool {
-        let is_allowed = self.given.inputs.allowances().iter().any(|allowance| allowance.covers(*harm, subject));
+        let is_allowed = self.given.scenario.allow.iter().any(|allowance| allowance.covers(*harm, subject));
         is_allowed && harm.is_permanent() && self.has_default_goals
     }
 

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::schema::{Scenario, Step, walk};
-use models::component::{Component, Queue, Stream};
+use gameday_spec::schema::{Scenario, Step, walk};
+use models::component::{Queue, Stream};
+use models::spec::Component;
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use models::chaos::Disruption;
+use models::spec::Disruption;
 use sim_core::SimDuration;
 use sim_core::condition::Condition;
 use sim_core::harm::Harm;
@@ -10,7 +10,7 @@ use sim_core::harm::Harm;
 use crate::fault::{KINDS, ScheduledFault};
 use crate::incident_goals::Incident;
 use crate::run_record::CompletedRun;
-use crate::searched_scenario::Subject;
+use crate::searched_scenario::SearchedScenario;
 use crate::surviving_replicas::UNCONFINED;
 
 /// Why a kind of fault was not tested.
@@ -82,7 +82,7 @@ impl Scope {
     /// Counts a schedule whose `run` was completed. `baseline` is the same replication without faults.
     pub(crate) fn record(
         &mut self,
-        subject: &Subject,
+        subject: &SearchedScenario,
         schedule: &[ScheduledFault],
         run: &CompletedRun,
         baseline: &CompletedRun,
@@ -118,7 +118,7 @@ impl Scope {
     }
 
     /// Fills in what was not tested, once the search has ended.
-    pub(crate) fn finish(mut self, subject: &Subject) -> Scope {
+    pub(crate) fn finish(mut self, subject: &SearchedScenario) -> Scope {
         let faults = &subject.faults;
         for (kind, ..) in KINDS {
             let name = kind.name();

@@ -6,7 +6,7 @@
 //! The built-in [`outages`] are in this crate because an outage's
 //! name can be given in place of a file path.
 //!
-//! This crate is internal to gameday. Programs use it through `language::text`.
+//! This crate is internal to gameday. Programs use it through `gameday_spec::text`.
 
 pub mod codes;
 pub mod composition;

@@ -11,7 +11,7 @@ use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 
 use super::operator::Act;
 use super::target::Drawn;
-use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target, Trigger};
+use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target};
 use crate::cluster::Command;
 use crate::consensus::{GroupMember, MemberFault};
 use crate::service::Effect;
@@ -478,12 +478,13 @@ impl World {
 }
 
 impl Fault {
-    /// Creates a fault that follows `schedule`, targets everything and never ends. Its random streams derive from
-    /// `seed` and `name`.
-    pub fn new(
+    /// Creates a fault that follows the built `schedule`, targets everything and never ends. Its random streams derive
+    /// from `seed` and `name`.
+    #[doc(hidden)]
+    pub fn on_schedule(
         name: &str,
         disruption: &dyn super::Settings,
-        schedule: &super::Schedule,
+        schedule: Box<dyn super::Recur>,
         context: &super::BuildContext,
         seed: Seed,
     ) -> Fault {
@@ -495,7 +496,7 @@ impl Fault {
             ends_by_command: disruption.ends_by_command(),
             target: Target::default(),
             from: Target::default(),
-            schedule: schedule.build(context),
+            schedule,
             lasts: None,
             until: None,
             people: None,
@@ -503,14 +504,6 @@ impl Fault {
             rng: stream(format!("fault/{name}")),
             times: stream(format!("fault/{name}/times")),
         }
-    }
-}
-
-impl Fault {
-    /// Ends each injection when `trigger` fires, if one is given.
-    pub fn until(mut self, trigger: Option<&Trigger>, context: &super::BuildContext) -> Fault {
-        self.until = trigger.map(|trigger| trigger.resolve(context));
-        self
     }
 
     /// Makes this an operator action. `takes` is the operator's time to detect the problem and decide.
@@ -541,7 +534,7 @@ impl Injection {
 impl Chaos {
     /// Moves a fault's behaviour out, so that it can mutate the world that owns it. The caller must put it back.
     fn take_disruption(&mut self, id: FaultId) -> Box<dyn Disrupt> {
-        std::mem::replace(&mut self.faults[id].disruption, Box::new(super::crash::Crash {}))
+        std::mem::replace(&mut self.faults[id].disruption, Box::new(super::Crash {}))
     }
 
     pub(crate) fn start_faults(&mut self, cx: &mut Cx<'_, World>) {

@@ -17,102 +17,49 @@
 //!
 //! Not modelled: faults inside parts that the simulator does not represent, such as the contents of disks and caches.
 
-mod api_server_overload;
-mod bad_release;
-mod bandwidth;
-mod brown_out;
-mod capacity_loss;
-mod clock_skew;
 mod component_hosts;
-mod cpu_stress;
-mod crash;
-mod delete_pods;
-mod disconnect;
-mod disk_stress;
-mod dns_failure;
-mod drain;
-mod duplication;
-mod errors;
-mod expired_certificate;
-mod flush_component_data;
+pub(crate) mod faults;
 mod injection;
-mod latency;
-mod lose_nodes;
-mod lose_raft_members;
-mod lose_region;
-mod lose_zone;
-mod memory_stress;
 mod network_rules;
 pub mod operator;
-mod packet_loss;
-mod partition;
-mod pause;
-mod reordering;
-mod replace_nodes;
-mod schedule;
-mod scripted_errors;
-mod slow;
-mod spot_interruption;
+pub(crate) mod properties;
+pub(crate) mod schedule;
 mod steady_state;
-mod taint;
 mod target;
-mod trigger;
+pub(crate) mod trigger;
 mod victims;
 
 use std::collections::BTreeSet;
 
-pub use api_server_overload::GreedyAgents;
-pub use bad_release::Deploy;
-pub use bandwidth::Bandwidth;
-pub use brown_out::BrownOut;
-pub use capacity_loss::CapacityLoss;
-pub use clock_skew::ClockSkew;
 pub(crate) use component_hosts::Hosts;
-pub use cpu_stress::CpuStress;
-pub use crash::Crash;
-pub use delete_pods::DeletePods;
-pub use disconnect::Disconnect;
-pub use disk_stress::DiskStress;
-pub use dns_failure::DnsFailure;
-pub use drain::Drain;
-pub use duplication::Duplication;
 use dyn_clone::DynClone;
-pub use errors::Errors;
-pub use expired_certificate::ExpiredCertificate;
-pub use flush_component_data::Flush;
+pub use faults::{
+    Answer, Bandwidth, BrownOut, CapacityLoss, ClockSkew, CpuStress, Crash, DeletePods, Deploy, Disconnect, Disk,
+    DiskStress, DnsFailure, Drain, Duplication, Errors, ExpiredCertificate, Flush, GreedyAgents, Latency, LoseMembers,
+    LoseNodes, LoseRegion, LoseZone, Loss, MemoryStress, Partition, Pause, Reclaim, Reordering, ReplaceNodes, Script,
+    Slow, SlowResponse, TaintNodes,
+};
 pub use gameday_algorithms::ids::{AlertId, CheckId, FaultId, InjectionId};
 use gameday_algorithms::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
 use gameday_algorithms::support::table::Table;
 pub use injection::Injection;
-pub use latency::Latency;
-pub use lose_nodes::LoseNodes;
-pub use lose_raft_members::{Disk, LoseMembers};
-pub use lose_region::LoseRegion;
-pub use lose_zone::LoseZone;
-pub use memory_stress::MemoryStress;
 pub(crate) use network_rules::{Fate, Links, Message, Transmission};
 pub use network_rules::{Resend, ResendId};
-pub use packet_loss::Loss;
-pub use partition::Partition;
-pub use pause::Pause;
-pub use reordering::Reordering;
-pub use replace_nodes::ReplaceNodes;
-pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Schedule, Times};
-pub use scripted_errors::{Answer, Script};
+pub use schedule::{At, BusinessHours, Day, Every, Monkey, Random, Recur, Times};
 use sim_core::queue::Reservation;
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
-pub use slow::{Slow, SlowResponse};
-pub use spot_interruption::Reclaim;
+use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration};
 pub use steady_state::SteadyState;
 pub(crate) use steady_state::Watch;
-pub use taint::TaintNodes;
 pub(crate) use target::Side;
 pub use target::Target;
-pub use trigger::{Awaited, Occurrence, Trigger};
+pub use trigger::{Awaited, Occurrence};
 pub use victims::Victims;
 
 use crate::component::Transits;
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use crate::released::chaos::{Disruption, On, Schedule, Trigger};
+use crate::spec::Properties;
 use crate::world::World;
 
 /// The kind of object that a fault affects. It decides how victims are selected from the [`Target`].
@@ -260,6 +207,18 @@ pub trait Settings: Build<dyn Disrupt> {
     fn distribution(&self) -> Option<&Distribution> {
         None
     }
+
+    /// Describes the fault to validation and analysis.
+    #[doc(hidden)]
+    fn properties(&self) -> Properties {
+        Properties::default()
+    }
+
+    /// Validates what the settings must also satisfy if the target is a component. The default accepts all settings.
+    #[doc(hidden)]
+    fn validate_for_component(&self) -> Result<(), SettingsError> {
+        Ok(())
+    }
 }
 
 /// A scenario object that a fault's settings refer to, and that must exist.
@@ -354,76 +313,6 @@ impl BuildContext {
 
 fn index(list: &[String], name: &str) -> u16 {
     list.iter().position(|other| other == name).expect("the name has been validated") as u16
-}
-
-strategies! {
-    /// The type of fault to inject.
-    ///
-    /// Limitations: a fault on pods does not affect pods that start later. `BrownOut` and network faults do, unless the
-    /// target selects a random subset. Network faults never affect kubelet probes. No fault corrupts the contents of
-    /// disks or caches, which are not simulated.
-    pub enum Disruption: Settings {
-        /// Container kill: the target pods' processes exit immediately and are restarted in place.
-        Crash(Crash),
-        /// Pod deletion: the target pods terminate gracefully and are replaced.
-        DeletePods(DeletePods),
-        /// Closes persistent connections while the replicas keep running, as after a proxy restart.
-        Disconnect(Disconnect),
-        /// Process pause (SIGSTOP, long garbage collection): work stops, requests queue and probes time out.
-        Pause(Pause),
-        /// Slowdown: CPU work (`Work` steps) takes longer by this factor.
-        Slow(Slow),
-        /// Error injection: a percentage of responses are errors.
-        Errors(Errors),
-        /// Scripted errors: each pod fails responses in a fixed sequence, such as only the first two.
-        Script(Script),
-        /// CPU stress: another process takes a percentage of the CPU.
-        CpuStress(CpuStress),
-        /// Memory stress: another process takes memory, which can cause OOM kills and evictions.
-        MemoryStress(MemoryStress),
-        /// Slow disks: I/O waits (`Sleep` steps) take longer by this factor.
-        DiskStress(DiskStress),
-        /// Clock skew: clocks are offset or drift, so replicas misjudge deadlines.
-        ClockSkew(ClockSkew),
-        /// Brownout: all pods of a service are slow and fail intermittently.
-        BrownOut(BrownOut),
-        /// Node failure: nodes lose power or network, and reboot when the fault ends.
-        LoseNodes(LoseNodes),
-        /// Zone outage (Chaos Gorilla): all nodes in a random zone fail, and no new ones are available there.
-        LoseZone(LoseZone),
-        /// Region outage (Chaos Kong): all nodes in a random region fail, and no new ones are available there.
-        LoseRegion(LoseRegion),
-        /// Loss of Raft members of the control plane or a store, leader first.
-        LoseMembers(LoseMembers),
-        /// API server overload: an agent on each node repeatedly lists pods until it is removed.
-        GreedyAgents(GreedyAgents),
-        /// Capacity loss: nodes fail, and no replacements are available until the fault ends.
-        CapacityLoss(CapacityLoss),
-        /// Node drain: cordons nodes and evicts their pods, subject to PodDisruptionBudgets, until the fault ends.
-        Drain(Drain),
-        /// Spot interruption: the provider permanently reclaims nodes after a notice period.
-        Reclaim(Reclaim),
-        /// Network latency injection (Latency Monkey): delays the requests and responses that the target receives.
-        Latency(Latency),
-        /// Packet loss: lost messages are retransmitted with exponential backoff.
-        Loss(Loss),
-        /// Request duplication: requests are delivered and executed twice, and the second response is ignored.
-        Duplication(Duplication),
-        /// Message reordering: a percentage of messages is delayed, so that later ones overtake them.
-        Reordering(Reordering),
-        /// Network partition: blocks all messages in one or both directions until the fault ends.
-        Partition(Partition),
-        /// Bandwidth limit: messages share a rate-limited link with a finite buffer.
-        Bandwidth(Bandwidth),
-        /// DNS failure: a percentage of new calls fail because the service name does not resolve.
-        DnsFailure(DnsFailure),
-        /// Expired certificate or secret: new calls are refused until the fault ends.
-        ExpiredCertificate(ExpiredCertificate),
-        /// Bad deployment: starts one of the `releases` by name, such as "shop v2".
-        Deploy(Deploy),
-        /// Empties a component by name, such as "pages": flushes a cache, purges a queue or drops a database's tables.
-        Flush(Flush),
-    }
 }
 
 /// A fault or operator action, with its target and schedule. Create one with [`Fault::new`].

@@ -78,7 +78,8 @@ pub enum Trigger {
 }
 
 impl Trigger {
-    pub(super) fn resolve(&self, names: &BuildContext) -> Awaited {
+    /// Replaces the names, which must have been validated, with ids.
+    pub fn resolve(&self, names: &BuildContext) -> Awaited {
         match self {
             Trigger::ReadyAbove(name, least) => Awaited::ReadyAbove(names.service(name), *least),
             Trigger::ReadyBelow(name, least) => Awaited::ReadyBelow(names.service(name), *least),

@@ -9,7 +9,7 @@ use gameday_algorithms::ids::{PodId, ReplicaSetId};
 use gameday_algorithms::place::NodeId;
 use gameday_algorithms::schedule::{Owner, PodKey, Scheduler};
 use schema_derive::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::order::Order;
 use sim_core::sim::Cx;
@@ -18,7 +18,7 @@ use super::Cluster;
 use crate::world::World;
 
 /// The condition of a pod when the run begins.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum PodCondition {
     /// The pod is ready.

@@ -6,7 +6,8 @@ use sim_core::sim::Cx;
 use sim_core::stats::TimeWeighted;
 use sim_core::{Cores, SimDuration, Time};
 
-use super::{Discipline, Replica, Servers, Service};
+use super::queue::Discipline;
+use super::{Replica, Servers, Service};
 use crate::cpu::{CgroupId, CgroupSpec, Job, Usage};
 use crate::world::World;
 
@@ -29,7 +30,7 @@ pub(crate) struct PodCpu {
 impl Service {
     /// Returns the number of cores that a replica's requests share, or `None` if each worker has a dedicated core.
     pub(crate) fn shared_cores(&self) -> Option<u32> {
-        match self.settings.discipline {
+        match self.discipline {
             Discipline::Sharing { cores } => Some(cores),
             _ => self.cpu.cores.or(self.cpu.event_loop.then_some(1)),
         }

@@ -7,7 +7,7 @@
 mod canary_traffic_split;
 mod cpu;
 mod fault_effects;
-mod queue;
+pub(crate) mod queue;
 mod replica_storage;
 mod shed;
 
@@ -22,6 +22,7 @@ use gameday_algorithms::ids::{ComponentId, DefectsId, PodId};
 pub use gameday_algorithms::ids::{ReplicaId, ServiceId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::{Place, Reachability, RegionId};
+use gameday_algorithms::released::Released;
 pub(crate) use queue::WaitQueue;
 pub(crate) use replica_storage::Servers;
 use schema_derive::JsonSchema;
@@ -32,25 +33,8 @@ use sim_core::stats::TimeWeighted;
 use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
 
 use crate::cpu::{CgroupId, CpuSettings};
+pub use crate::released::service::Discipline;
 use crate::requests::call::Queued;
-
-/// Queue discipline: the order in which a replica serves waiting requests.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub enum Discipline {
-    /// First in, first out.
-    #[default]
-    Fifo,
-    /// Last in, first out. Under overload, this serves some requests in time, whereas `Fifo` makes them all late.
-    Lifo,
-    /// Highest priority first. When the queue is full, the newest request of the lowest priority is rejected.
-    Priority,
-    /// First in, first out on shared cores. The same as `Fifo` together with the service's `cores`.
-    Sharing {
-        /// Number of CPU cores per replica.
-        cores: u32,
-    },
-}
 
 /// A replica's memory: its idle usage, its usage per request, and its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -155,6 +139,8 @@ pub struct ReplicaSettings {
 #[derive(Clone)]
 pub(crate) struct Service {
     pub(crate) settings: ServiceSettings,
+    /// The queue discipline, which replaces the one in `settings`.
+    pub(crate) discipline: queue::Discipline,
     pub(crate) cpu: CpuSettings,
     /// The backend pools, ordered by shard and then by version subset. An undivided service has one.
     pub(crate) upstreams: Vec<Upstream>,
@@ -183,6 +169,7 @@ impl Service {
     pub(crate) fn new(settings: ServiceSettings, pool: Pool) -> Service {
         Service {
             settings,
+            discipline: settings.discipline.to_internal(),
             cpu: CpuSettings::default(),
             upstreams: vec![Upstream::new(pool)],
             data: None,
@@ -354,18 +341,10 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(
-        service: ServiceId,
-        backend: BackendId,
-        common: &ServiceSettings,
-        settings: ReplicaSettings,
-    ) -> Replica {
+    pub(crate) fn new(service: ServiceId, backend: BackendId, owner: &Service, settings: ReplicaSettings) -> Replica {
+        let common = &owner.settings;
         assert!(settings.speed > 0.0, "a replica needs a speed above zero");
-        let wait_queue = match common.discipline {
-            Discipline::Fifo | Discipline::Sharing { .. } => WaitQueue::Fifo(VecDeque::new()),
-            Discipline::Lifo => WaitQueue::Lifo(Vec::new()),
-            Discipline::Priority => WaitQueue::Priority(BTreeMap::new()),
-        };
+        let wait_queue = WaitQueue::new(owner.discipline);
         Replica {
             service,
             backend,

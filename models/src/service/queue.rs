@@ -3,6 +3,26 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use gameday_algorithms::ids::TaskId;
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Queue discipline: the order in which a replica serves waiting requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub enum Discipline {
+    /// First in, first out.
+    #[default]
+    Fifo,
+    /// Last in, first out. Under overload, this serves some requests in time, whereas `Fifo` makes them all late.
+    Lifo,
+    /// Highest priority first. When the queue is full, the newest request of the lowest priority is rejected.
+    Priority,
+    /// First in, first out on shared cores. The same as `Fifo` together with the service's `cores`.
+    Sharing {
+        /// Number of CPU cores per replica.
+        cores: u32,
+    },
+}
 
 type ByPriority = BTreeMap<u8, VecDeque<TaskId>>;
 
@@ -18,6 +38,14 @@ pub(crate) enum WaitQueue {
 }
 
 impl WaitQueue {
+    pub(crate) fn new(discipline: Discipline) -> WaitQueue {
+        match discipline {
+            Discipline::Fifo | Discipline::Sharing { .. } => WaitQueue::Fifo(VecDeque::new()),
+            Discipline::Lifo => WaitQueue::Lifo(Vec::new()),
+            Discipline::Priority => WaitQueue::Priority(BTreeMap::new()),
+        }
+    }
+
     #[inline]
     pub(crate) fn push(&mut self, task: TaskId, priority: u8) {
         match self {

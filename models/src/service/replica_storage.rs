@@ -66,7 +66,7 @@ impl Servers {
         let Upstream { pool, replicas, .. } = &mut owner.upstreams[usize::from(upstream)];
         let backend = pool.add(weight, settings.place, identity);
         replicas.push(id);
-        let replica = Replica::new(service, backend, &owner.settings, settings);
+        let replica = Replica::new(service, backend, owner, settings);
         self.replicas.push(Replica { upstream, ..replica });
         self.attach_cpu(Time::ZERO, id, PodCpu::default());
         id

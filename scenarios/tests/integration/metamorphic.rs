@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use language::Loaded;
-use language::schema::ControlPlane;
+use gameday_spec::Loaded;
+use gameday_spec::schema::ControlPlane;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use gameday_spec::text::Source;
 use import::layout::targets::{Patch, file_diff, redacted_file_diff};
-use language::text::Source;
 use planning::review::audit::{TestedRemedy, WeakPoint};
 use sim_core::order::Order;
 

@@ -4,10 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use gameday_spec::text::{Diagnostics, Source};
 use import::File;
 use import::layout::targets::Target;
 use import::layout::{Input, read_to_end};
-use language::text::{Diagnostics, Source};
 
 use crate::args::AuditArgs;
 use crate::commands::review::versions::{ensure_configuration, scenario, scenario_path};

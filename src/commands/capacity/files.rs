@@ -1,6 +1,6 @@
 //! Writes the results folder of `capacity`: its data, chart and report.
 
-use language::schema::{Expect, Scenario};
+use gameday_spec::schema::{Expect, Scenario};
 use planning::{Capacity, Question};
 use reports::capacity::{Curve, LoadPoint};
 use serde_json::json;
@@ -24,7 +24,7 @@ pub(super) fn write(
     if args.shard.is_some() && folder.has_already(DATA, data) {
         return Ok(());
     }
-    let curve = curve(&question.loaded().scenario, capacity, args.workload.as_deref());
+    let curve = curve(&question.internal_scenario().scenario, capacity, args.workload.as_deref());
     if let Some(plot) = curve.plot() {
         folder.write(&format!("plots/{}.png", plot.name), reports::png(&plot))?;
         folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;

@@ -3,7 +3,7 @@
 
 use gameday_experiments::study::Configurations;
 use gameday_experiments::study::gate::{self, Change, CheckChange, HarmChange, Observed};
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
@@ -244,7 +244,7 @@ fn label(change: Change) -> &'static str {
 /// Formats a check's display name, such as "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during
 /// faults)".
 fn name(check: &Check) -> String {
-    let whole = language::schema::During::Whole.to_string();
+    let whole = gameday_spec::schema::During::Whole.to_string();
     let during = if check.during == whole { String::new() } else { format!(", {}", check.during) };
     match (check.slo(), check.guarantees_of()) {
         (Some((workload, within)), _) => format!("{workload} SLO ({}{within}{during})", check.demand),

@@ -13,7 +13,7 @@ use gameday_experiments::study::{
     CellName, Claim, Configurations, Fingerprint, Plan, Record, Repeat, Replications, Request, Share, Store, Study,
     analyse_with_summaries,
 };
-use language::text::Diagnostics;
+use gameday_spec::text::Diagnostics;
 use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::metric_value::Metric;
 use sim_core::rng::hash_name;

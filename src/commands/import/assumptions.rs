@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use language::text::{Diagnostics, Source};
+use gameday_spec::text::{Diagnostics, Source};
 use planning::Assumptions;
 
 use crate::console::Console;

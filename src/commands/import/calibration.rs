@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::path::Path;
 
+use gameday_spec::text::Source;
 use import::summary::Summary;
-use language::text::Source;
 use measured::{Options, Recordings, Verdict};
 
 use super::{calibration_report, output};

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::ops::Range;
 
 use anyhow::Context;
-use language::text::Source;
+use gameday_spec::text::Source;
 use measured::Recordings;
 use sim_core::order::Order;
 

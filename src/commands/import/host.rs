@@ -1,9 +1,9 @@
 //! Adds to an imported scenario the machine that its services share, and the roles that calibration needs.
 
+use gameday_spec::text::Source;
+use gameday_spec::unknown_values::{HOST, set_host};
 use gameday_syntax::tree::Item;
 use import::System;
-use language::text::Source;
-use language::unknown_values::{HOST, set_host};
 
 const UNKNOWN_CORES: &str = r#"(
     range: HostCores(low: 1, high: 64),

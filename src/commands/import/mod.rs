@@ -17,9 +17,9 @@ use std::path::Path;
 use std::{fs, panic, thread};
 
 use anyhow::{Context, bail, ensure};
+use gameday_spec::text::{Diagnostics, SIZE_MAX, Source};
 use import::layout::Input;
 use import::summary::Summary;
-use language::text::{Diagnostics, SIZE_MAX, Source};
 use measured::Recordings;
 
 pub(crate) use self::configuration::BOUNDARY_VARIABLE;

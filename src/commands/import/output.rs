@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use language::text::Source;
+use gameday_spec::text::Source;
 
 use crate::args::ImportArgs;
 use crate::console::Console;

@@ -81,8 +81,9 @@ impl Redactor<'_> {
             _ if self.is_assumptions => written.to_owned(),
             ["assume" | "ignore" | "accepted", ..]
             | ["targets", _, "paths" | "values" | "env_files" | "assume" | "profiles", ..]
-            | ["targets", _, "release" | "namespace" | "api_versions", ..]
-            | ["targets", _, "render", "program"] => written.to_owned(),
+            | ["targets", _, "release" | "namespace" | "api_versions", ..] => written.to_owned(),
+            // The program can be a whole command line, by mistake.
+            ["targets", _, "render", "program"] if !written.contains(char::is_whitespace) => written.to_owned(),
             ["targets", _, "set", ""] if !written.contains('\n') => {
                 format!("\"{}\"", redacted_assignment(written.trim_matches('"')))
             }

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
+use gameday_spec::text::Diagnostics;
 use gameday_syntax::composition::is_composing;
 use import::changes::Comparison;
 use import::layout::Snapshot;
 use import::layout::targets::{LoadError, Target};
-use language::text::Diagnostics;
 use planning::review::{Proposal, Review, Side};
 use planning::{Assumptions, Error, Runner};
 

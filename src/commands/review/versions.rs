@@ -5,10 +5,10 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_composing};
 use gameday_syntax::tree::Item;
 use import::layout::is_configuration;
-use language::text::{Diagnostics, Source};
 use measured::Recordings;
 
 use crate::args::Overrides;

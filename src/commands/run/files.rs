@@ -8,7 +8,7 @@ use std::time::Duration;
 use gameday_analysis::record::RunRecord;
 use gameday_analysis::run::Run;
 use gameday_api::summary;
-use language::Loaded;
+use gameday_spec::Loaded;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::{Plot, RunCharts};
 use serde_json::json;
@@ -57,7 +57,7 @@ pub(super) fn write(
     stop: &'static AtomicBool,
 ) -> anyhow::Result<Written> {
     let results = &run.results;
-    let scenario = loaded.written();
+    let scenario = loaded.scenario.written();
     let mut folder = if run.interrupted { folder.for_unfinished()? } else { folder };
     let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
     let has_report = !(args.no_report || is_large && interrupt::is_requested());

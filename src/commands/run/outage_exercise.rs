@@ -4,8 +4,8 @@
 
 use gameday_analysis::report::Report;
 use gameday_experiments::task::{Attempt, SEEDS, Score};
-use language::Loaded;
-use language::schema::Task;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Task;
 use serde_json::json;
 use sim_core::results::Verdict;
 

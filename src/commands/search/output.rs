@@ -4,7 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use reports::finding::{period, quantity, timeline, why};
 use reports::terminal::wrapped;
-use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope, Subject};
+use search::internal::SearchedScenario;
+use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope};
 use serde_json::{Value, json};
 use sim_core::results::{Results, Verdict};
 use sim_core::{SimDuration, Time};
@@ -66,14 +67,14 @@ fn move_to_front(results: &mut Results, index: usize) {
 
 impl FindingAnalysis {
     /// Analyses the failing scenario by running it as `gameday run` would. Returns `None` if that is interrupted.
-    pub(super) fn new(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<FindingAnalysis> {
+    pub(super) fn new(subject: &SearchedScenario, finding: &Finding, stop: &AtomicBool) -> Option<FindingAnalysis> {
         let loaded = (!stop.load(Ordering::Relaxed)).then(|| subject.load(&finding.text))?.ok()?;
         let mut run = Some(gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), stop))
             .filter(|run| !run.interrupted)?;
-        if let Some(index) = finding.incident(subject, &run.results.troubles) {
+        if let Some(index) = finding.incident_in(subject, &run.results.troubles) {
             move_to_front(&mut run.results, index);
         }
-        let trace = search::trace_counterexample(subject, finding, stop).unwrap_or_default();
+        let trace = search::internal::trace_counterexample(subject, finding, stop).unwrap_or_default();
         Some(FindingAnalysis {
             why: why(&run.results),
             timeline: timeline(&run.results),
@@ -103,7 +104,7 @@ impl FindingAnalysis {
 
 /// Everything that a search reports.
 pub(super) struct SearchReport<'a> {
-    pub(super) subject: &'a Subject,
+    pub(super) subject: &'a SearchedScenario,
     pub(super) outcome: &'a Outcome,
     pub(super) scope: &'a Scope,
     pub(super) analysis: FindingAnalysis,

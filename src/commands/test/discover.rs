@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use gameday_analysis::built_in;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_scenario};
 use gameday_syntax::tree::Item;
-use language::inputs::Inputs;
-use language::schema::Scenario;
-use language::text::{Diagnostics, Source};
 use rayon::prelude::*;
 
 use super::omissions;
@@ -206,7 +206,7 @@ fn prepare(test: &mut Test, index: &Index) {
         // The error may be in one of the data files.
         Err(_) => selected
             .ok()
-            .and_then(|own| Scenario::without_extensions(&own).ok())
+            .and_then(|own| Scenario::from_source(&own).ok())
             .iter()
             .flat_map(Inputs::files)
             .collect::<Vec<_>>(),

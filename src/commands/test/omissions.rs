@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use gameday_spec::text::Source;
 use gameday_syntax::composition::Combination;
 use gameday_syntax::tree::Item;
-use language::text::Source;
 
 /// A warning for each check or workload that is in no test of `source`.
 pub(super) fn of(source: &Source) -> BTreeSet<String> {

@@ -10,8 +10,8 @@ use std::{fs, io};
 
 use gameday_analysis::Template;
 use gameday_experiments::study::Fingerprint;
-use language::Loaded;
-use language::text::{Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::text::{Diagnostics, Source};
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_name;
 
@@ -71,7 +71,7 @@ impl Prepared {
 }
 
 fn summary(loaded: &Loaded) -> Summary {
-    let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
+    let caveats = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
     let warnings =
         caveats.filter(|own| own.path != "calibration").map(|own| format!("{} (at {})", own.message, own.path));
     let guesses = loaded.guesses.len();

@@ -3,10 +3,10 @@
 //!
 //! `tests/system/fuzzing.rs` includes this file, so every test run compiles the targets and runs them briefly.
 
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::{Outline, Source};
 use gameday_syntax::tree::Item;
 use import::File;
-use language::schema::Scenario;
-use language::text::{Outline, Source};
 use monitoring::promql::{Query, Settings};
 use monitoring::rules::Rules;
 use monitoring::series::Store;

@@ -6,10 +6,10 @@ mod healthy_system;
 
 use std::path::Path;
 
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use harmful_changes_and_decoys::{DECOYS, Edit};
 use healthy_system::{Link, System, pick};
-use language::Loaded;
-use language::text::Source;
 use sim_core::results::DegradedPeriod;
 use sim_core::{Draw, Seed};
 

@@ -59,7 +59,7 @@ fn recommend(scratch: &Scratch, set: &str, stop_after: u64) -> Option<Recommenda
     let candidates = request.candidates(&[], &stop.1).unwrap();
     let plan = candidates.plan().clone();
     assert_eq!(plan.points.len(), 1, "no change is loaded before it is tested");
-    let work = Work { plan: &plan, scenarios: &[], store: &(), progress: &stop, stop: &stop.1, share: Share::ALL };
+    let work = Work { plan: &plan, store: &(), progress: &stop, stop: &stop.1, share: Share::ALL };
     let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     thread.install(|| request.recommend(candidates, &work, &|_, _| 12)).unwrap()
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::report::report;
-use language::text::Source;
+use gameday_spec::text::Source;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::results::Verdict;
 use sim_core::{Draw, RequestRng};

@@ -103,3 +103,28 @@ fn one_run_without_a_failure_does_not_rule_out_random_errors() {
         assert_eq!(summary["checks"][0]["verdict"], verdict, "{options}");
     }
 }
+
+/// The run ends while the canary has 10% of the traffic.
+const UNFINISHED_CANARY: &str = r#"Scenario(
+    name: "Unfinished canary", duration: "3min", replications: 5,
+    services: { "shop": (
+        replicas: 10, workers: 8, rollout: Canary(steps: [SetWeight(10), Pause("5min")]),
+        pod: (startup: "2s", termination: (pre_stop: "5s")), endpoints: { "buy": [Work("20ms")] },
+    ) },
+    workloads: { "customers": (to: "shop/buy", rate: "10/s") },
+    releases: [(service: "shop", when: At("30s"), version: (name: "v2"))],
+    expect: [(metric: "customers.p50", below: "30ms"), (slo: "customers", good: "99%", within: "1s")],
+)"#;
+
+#[test]
+fn an_unfinished_canary_is_inconclusive_whichever_setting_makes_its_version_differ() {
+    let scratch = Scratch::new("unfinished-canary", "s.ron", UNFINISHED_CANARY);
+    let verdict = |options: &str| json(&scratch, &format!("run s.ron --no-report {options}")).1["verdict"].take();
+    let limited = r#"--set releases[0].version.pod=(cpu_limit:"100m")"#;
+
+    assert_eq!(verdict(""), "pass");
+    assert_eq!(verdict("--set releases[0].version.latency=3.0"), "inconclusive");
+    assert_eq!(verdict(limited), "inconclusive");
+    assert_eq!(verdict(r#"--set releases[0].version.probes=(liveness:())"#), "inconclusive");
+    assert_eq!(verdict(&format!("{limited} --duration 20min")), "fail");
+}

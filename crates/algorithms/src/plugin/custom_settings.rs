@@ -50,7 +50,7 @@ impl<S: CustomSettings, T: ?Sized> Value<T> for Typed<S, T> {
 }
 
 impl<T: ?Sized + 'static> Custom<T> {
-    pub(super) fn new<S: CustomSettings>(name: &'static str, settings: S, upcast: fn(&S) -> &T) -> Custom<T> {
+    pub(crate) fn new<S: CustomSettings>(name: &'static str, settings: S, upcast: fn(&S) -> &T) -> Custom<T> {
         Custom { name, value: Arc::new(Typed(settings, upcast)) }
     }
 
@@ -62,6 +62,11 @@ impl<T: ?Sized + 'static> Custom<T> {
     /// Returns the plug-in's settings as the trait object `T`.
     pub fn settings(&self) -> &T {
         self.value.settings()
+    }
+
+    /// Returns the plug-in's settings if they have the type `S`.
+    pub(crate) fn downcast<S: Any>(&self) -> Option<&S> {
+        self.value.as_any().downcast_ref()
     }
 }
 

@@ -1,17 +1,18 @@
 //! Strategies from other crates, which scenario files name like the built-in ones.
 //!
 //! A strategy enum that accepts plug-ins (a "family", such as `Balancer`) has a `Custom` variant. Its deserialiser
-//! looks up any name that is not built in among the [registered](Registration::register) strategies. The registry is
-//! global, because serde passes no context. Programs usually fill it through `gameday::Registry`.
+//! looks up each name among the [registered](Registration::register) strategies, and then among the built-in ones. A
+//! plug-in therefore keeps its name when a later release adds a strategy of that name. The registry is global,
+//! because serde passes no context. Programs usually fill it through `gameday::Registry`.
 
 mod custom_settings;
 mod strategy_family;
 
 use std::any::{Any, TypeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::panic::RefUnwindSafe;
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 use dyn_deserialize::Erased;
 use schemars::{JsonSchema, Schema};
@@ -47,15 +48,12 @@ pub struct Registration {
     built_in: &'static [&'static str],
     settings: TypeId,
     schema: fn() -> Schema,
-    /// A boxed `Erased` deserialiser. It reads this strategy's settings and returns a value of the strategy enum, such
-    /// as `Balancer`.
+    /// A boxed `Erased` deserialiser, which reads this strategy's settings as a [`Custom`].
     reader: Box<dyn Any + Send + Sync>,
 }
 
-/// Maps the name of each strategy enum to all its strategy names (built-in ones first) and its registered plug-ins.
-type Table = BTreeMap<&'static str, (&'static [&'static str], Vec<&'static Registration>)>;
-
-static TABLE: RwLock<Table> = RwLock::new(BTreeMap::new());
+/// The registered plug-ins, by the name of the enum that they extend.
+static TABLE: RwLock<BTreeMap<&'static str, Vec<&'static Registration>>> = RwLock::new(BTreeMap::new());
 
 impl Registration {
     /// Describes a plug-in called `name` that extends the strategy enum `F` and has settings of type `S`. Pass
@@ -72,7 +70,7 @@ impl Registration {
             built_in: F::BUILT_IN,
             settings: TypeId::of::<S>(),
             schema: || schemars::schema_for!(S),
-            reader: Box::new(Erased::new(move |settings: S| F::custom(Custom::new(name, settings, upcast)))),
+            reader: Box::new(Erased::new(move |settings: S| Custom::new(name, settings, upcast))),
         }
     }
 
@@ -96,15 +94,13 @@ impl Registration {
             ));
         }
         let mut table = TABLE.write().unwrap_or_else(PoisonError::into_inner);
-        let (names, custom) = table.entry(family).or_insert((self.built_in, Vec::new()));
-        if custom.iter().any(|known| (known.name, known.settings) == (name, self.settings)) {
+        let custom = table.entry(family).or_default();
+        let namesake = custom.iter().find(|registration| registration.name == name);
+        if namesake.is_some_and(|registration| registration.settings == self.settings) {
             return Ok(());
-        } else if names.contains(&name) || ["Some", "None"].contains(&name) {
+        } else if namesake.is_some() || self.built_in.contains(&name) || ["Some", "None"].contains(&name) {
             return Err(format!("the name {name} is already taken in `{family}`"));
         }
-        // Leak the names, because serde needs them to be `'static`. The leak is small: a process registers only a few
-        // strategies, once.
-        *names = [*names, &[name]].concat().leak();
         custom.push(Box::leak(Box::new(self)));
         Ok(())
     }
@@ -118,18 +114,31 @@ impl fmt::Debug for Registration {
 
 /// Returns all plug-in strategies registered in this process, ordered by the enum that they extend.
 pub fn registered() -> Vec<&'static Registration> {
-    TABLE.read().unwrap_or_else(PoisonError::into_inner).values().flat_map(|(_, custom)| custom).copied().collect()
+    TABLE.read().unwrap_or_else(PoisonError::into_inner).values().flatten().copied().collect()
 }
 
 /// Returns the names of all built-in and registered strategies of the enum called `family`, the built-in ones first.
 #[doc(hidden)]
 pub fn names(family: &str, built_in: &'static [&'static str]) -> &'static [&'static str] {
-    TABLE.read().unwrap_or_else(PoisonError::into_inner).get(family).map_or(built_in, |(names, _)| names)
+    static LISTS: Mutex<BTreeSet<&'static [&'static str]>> = Mutex::new(BTreeSet::new());
+
+    let table = TABLE.read().unwrap_or_else(PoisonError::into_inner);
+    let Some(custom) = table.get(family) else { return built_in };
+    let added = custom.iter().map(|registration| registration.name).filter(|name| !built_in.contains(name));
+    let all: Vec<&'static str> = built_in.iter().copied().chain(added).collect();
+
+    // serde needs the list to be `'static`, so each distinct list is leaked once.
+    let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let list = lists.get(&all[..]).copied().unwrap_or_else(|| all.leak());
+    lists.insert(list);
+    list
 }
 
-/// Returns the deserialiser of the plug-in strategy called `name`, which must be among the [`names`] of `F`.
+/// Returns the deserialiser of the settings of the plug-in called `name`, if the family `F` has one.
 #[doc(hidden)]
-pub fn reader<F: Family>(name: &str) -> &'static Erased<F> {
-    let found = registered().into_iter().find(|entry| (entry.family, entry.name) == (F::NAME, name));
-    found.and_then(|entry| entry.reader.downcast_ref()).expect("nothing is ever removed from the table")
+pub fn reader<F: Family>(name: &str) -> Option<&'static Erased<Custom<F::Settings>>> {
+    let table = TABLE.read().unwrap_or_else(PoisonError::into_inner);
+    let registration: &'static Registration =
+        table.get(F::NAME)?.iter().find(|registration| registration.name == name)?;
+    registration.reader.downcast_ref()
 }

@@ -50,6 +50,7 @@ impl Visitor<'_> for Name {
 macro_rules! open_strategies {
     (
         $(#[doc = $family:literal])+
+        $(#[serde(rename = $schema_name:literal)])?
         pub enum $name:ident: $trait:path {
             $(#[doc = $about:literal] $variant:ident($settings:ty) $(=> $instead:literal)?,)+
         }
@@ -57,6 +58,7 @@ macro_rules! open_strategies {
         $(#[doc = $family])+
         #[derive(Clone, Debug, PartialEq, schema_derive::JsonSchema)]
         #[serde(deny_unknown_fields)]
+        $(#[serde(rename = $schema_name)])?
         pub enum $name {
             $(#[doc = $about] $variant($settings),)+
             /// A strategy that another crate has registered.
@@ -67,7 +69,7 @@ macro_rules! open_strategies {
         sim_core::strategies!(@items $name: $trait { $($about $variant $($instead)?,)+ } Custom);
 
         impl $crate::plugin::Family for $name {
-            const NAME: &'static str = stringify!($name);
+            const NAME: &'static str = [$($schema_name,)? stringify!($name)][0];
             const BUILT_IN: &'static [&'static str] = &[$(stringify!($variant)),+];
             type Settings = dyn $trait;
 
@@ -108,9 +110,12 @@ macro_rules! open_strategies {
 
                 fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<$name, A::Error> {
                     let (name, content) = data.variant_seed(Name(self.0))?;
+                    if let Some(reader) = plugin::reader::<$name>(name) {
+                        return content.newtype_variant_seed(reader).map($name::Custom);
+                    }
                     match name {
                         $(stringify!($variant) => content.newtype_variant().map($name::$variant),)+
-                        _ => content.newtype_variant_seed(plugin::reader::<$name>(name)),
+                        _ => unreachable!("{name} is either built in or registered"),
                     }
                 }
             }

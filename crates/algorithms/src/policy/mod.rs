@@ -22,10 +22,11 @@ pub mod concurrency;
 mod connect_timeout;
 mod deadline;
 mod hedge;
+pub(crate) mod kinds;
 pub mod limit;
 mod named_stack;
 mod per_caller;
-mod retry;
+pub(crate) mod retry;
 mod retry_budget;
 #[cfg(test)]
 mod tests;
@@ -41,7 +42,7 @@ use dyn_clone::DynClone;
 pub use hedge::Hedge;
 pub use limit::RateLimit;
 pub use named_stack::Bundle;
-pub use retry::{CapAt, Jitter, Memory, Retry};
+pub use retry::{CapAt, Jitter, Memory};
 pub use retry_budget::Budget;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
@@ -50,7 +51,7 @@ pub use timeout::Timeout;
 use crate::ids::CallId;
 use crate::metric_spec::Reading;
 use crate::outcome::{ErrorDetail, Outcome};
-use crate::script::ScriptedRetry;
+pub use crate::released::policy::{CallPolicy, Retry};
 
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
 ///
@@ -329,46 +330,6 @@ pub trait Settings {
 
     /// Builds the policy. The settings must have been validated.
     fn build(&self) -> Box<dyn Policy>;
-}
-
-crate::plugin::open_strategies! {
-    /// A resilience policy on a call. Policies are listed outermost first.
-    ///
-    /// Limitations: a restarted replica keeps the policy state that it had before, such as an open circuit breaker. All
-    /// clients of a workload share the state of its policies; only the `users` of a closed workload can be distinct
-    /// clients.
-    pub enum CallPolicy: Settings {
-        /// Fails the call with `timeout` after a duration. The replica is not notified and keeps working.
-        Timeout(Timeout),
-        /// A timeout that adapts to a multiple of a recent latency percentile.
-        AdaptiveTimeout(AdaptiveTimeout),
-        /// A timeout that propagates downstream, so that replicas drop expired calls.
-        Deadline(Deadline),
-        /// Retries failed calls, with exponential backoff and jitter.
-        Retry(Retry),
-        /// Hedged requests: sends another attempt when a call is slow or fails, and uses the first success.
-        Hedge(Hedge),
-        /// Fails calls immediately while a service has too many failures, and periodically allows trial calls.
-        CircuitBreaker(CircuitBreaker),
-        /// Limits concurrent calls, and queues or rejects the rest.
-        Bulkhead(Bulkhead),
-        /// Limits concurrent calls, and adjusts the limit to the observed latency.
-        AdaptiveConcurrency(AdaptiveConcurrency),
-        /// Limits the rate of calls, and delays or rejects the rest.
-        RateLimit(RateLimit),
-        /// A named stack of policies, from `bundles` or `gameday list bundles`.
-        Bundle(Bundle),
-        /// Your own retry rule: a script that returns the delay before the next attempt, or `false`.
-        RetryScript(ScriptedRetry),
-    }
-}
-
-impl CallPolicy {
-    /// Builds the policy for a call site, with one instance per caller if the settings require that.
-    pub fn for_all_callers(&self) -> Box<dyn Policy> {
-        let policy = self.build();
-        if self.is_per_caller() { Box::new(per_caller::PerCaller::new(policy)) } else { policy }
-    }
 }
 
 /// Returns the changes that `gameday advise` tries for the policy called `name`: half and double its time limit,

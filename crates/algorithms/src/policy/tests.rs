@@ -5,9 +5,10 @@ use proptest::{collection, option};
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use super::limit::{FixedWindow, LimitSettings, SlidingWindow, TokenBucket};
-use super::{Admit, Budget, Bulkhead, CallContext, CallState, Effect, Jitter, Retry, Settings, Settle};
+use super::{Admit, Budget, Bulkhead, CallContext, CallState, Effect, Jitter, Settings, Settle};
 use crate::ids::CallId;
 use crate::outcome::Outcome;
+use crate::spec::Retry;
 
 /// The state of a test call through a single policy layer.
 pub(super) struct TestCall {

@@ -5,6 +5,7 @@ use sim_core::units::{Rate, Ratio};
 use sim_core::{Rng, Seed, SimDuration, Time};
 
 use super::*;
+use crate::spec::Arrivals;
 
 fn span(text: &str) -> SimDuration {
     text.parse().unwrap()

@@ -19,8 +19,8 @@
 //!
 //! A violated consistency guarantee of a store is always reported as a failed check.
 
+use gameday_spec::schema::During;
 use indexmap::IndexMap;
-use language::schema::During;
 use sim_core::results::{Check, Verdict};
 use sim_core::stats::{Interval, mean};
 

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use language::inputs::Inputs;
-use language::layout::{Layout, each_call};
-use language::schema::{CONTROL_PLANE_LABELS, Fault, NodePool, PodCondition, PodOwner, split_reference};
-use language::text::{Code, Problem, key};
-use models::chaos::{Disruption, Hits};
+use gameday_spec::layout::{Layout, each_call};
+use gameday_spec::schema::{CONTROL_PLANE_LABELS, Fault, NodePool, PodCondition, PodOwner, split_reference};
+use gameday_spec::text::{Code, Problem, key};
 use models::consensus::ConsensusGroupId;
 use models::place::NodeId;
+use models::spec::NodeLoss;
 use models::stateful::{StallReason, VolumeScope};
 use sim_core::Time;
 use sim_core::condition::ConditionKind;
@@ -17,17 +16,17 @@ use sim_core::condition::ConditionKind;
 use super::gap_exposure::ExposedGap;
 use crate::metrics::{Replication, stateful_set_stalls};
 
-pub(super) fn find(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Vec<ExposedGap> {
-    let mut found = unobserved_losses(layout, inputs, replication);
-    found.extend(permanent_losses(layout, inputs, replication));
-    found.extend(lost_control_plane(layout, inputs, replication));
+pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
+    let mut found = unobserved_losses(layout, replication);
+    found.extend(permanent_losses(layout, replication));
+    found.extend(lost_control_plane(layout, replication));
     found
 }
 
 /// Finds the services of a live cluster that nothing calls, and that end the run without a ready pod or, for a
 /// StatefulSet, without a majority. The real system may well need them.
-fn unobserved_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Vec<ExposedGap> {
-    let (scenario, extensions) = (layout.scenario, &inputs.extensions);
+fn unobserved_losses(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
+    let scenario = layout.scenario;
     let mut unready: BTreeMap<usize, usize> = BTreeMap::new();
     for (set, _) in &replication.measure.cluster.unready {
         *unready.entry(layout.pods[usize::from(set.0)].service.0.into()).or_default() += 1;
@@ -38,27 +37,26 @@ fn unobserved_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replica
     }
     let loss = |(index, unready): (usize, usize)| {
         let (name, service) = scenario.services.get_index(index)?;
-        let pods = extensions.running(name);
+        let pods = service.initial_pods();
         let before = pods.iter().filter(|pod| pod.condition == PodCondition::Ready).count();
         let after = pods.len().saturating_sub(unready);
         let needed = if service.stateful.is_some() { pods.len() / 2 + 1 } else { 1 };
-        (after < needed && before >= needed && !called.contains(name) && extensions.owner(name) != PodOwner::Nobody)
-            .then(|| {
-                let message = format!(
-                    "{name} ends the run with {after} of its {} pods ready, and no call shows what that breaks",
-                    pods.len()
-                );
-                let problem = Problem::new(Code::Unmeasured, format!("services.{}", key(name)), message)
-                    .help("add the calls to it, or remove its `running` if nothing needs it");
-                ExposedGap { service: Some(name.clone()), ..ExposedGap::new(ConditionKind::Gap, problem) }
-            })
+        (after < needed && before >= needed && !called.contains(name) && service.owner != PodOwner::Nobody).then(|| {
+            let message = format!(
+                "{name} ends the run with {after} of its {} pods ready, and no call shows what that breaks",
+                pods.len()
+            );
+            let problem = Problem::new(Code::Unmeasured, format!("services.{}", key(name)), message)
+                .help("add the calls to it, or remove its `running` if nothing needs it");
+            ExposedGap { service: Some(name.clone()), ..ExposedGap::new(ConditionKind::Gap, problem) }
+        })
     };
     unready.into_iter().filter_map(loss).collect()
 }
 
 /// Finds the pods that are gone for good although requests may still succeed: those without a controller, and those
 /// whose volume is on a healthy node, or in a healthy zone, that cannot run them.
-fn permanent_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Vec<ExposedGap> {
+fn permanent_losses(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
     let (scenario, cluster) = (layout.scenario, &replication.measure.cluster);
     let gap = |set: usize, message: String, help: &str| {
         let (name, _) = scenario.services.get_index(usize::from(layout.pods[set].service.0))?;
@@ -95,7 +93,7 @@ fn permanent_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replicat
         let [before, after] = [meter.counts.first(), meter.counts.last()].map(|own| own.map_or(0, |own| own.1));
         let before = if service.groups.is_empty() { service.replica_count() } else { before };
         let has_pods = after > 0 || !service.groups.is_empty();
-        if after < before && has_pods && inputs.extensions.owner(name) == PodOwner::Nobody {
+        if after < before && has_pods && service.owner == PodOwner::Nobody {
             let message =
                 format!("{} of the {before} pods of {name} are gone, because nothing replaces them", before - after);
             found.extend(gap(set, message, "remove its `owner` if the other pods can do their work"));
@@ -105,13 +103,12 @@ fn permanent_losses(layout: &Layout<'_>, inputs: &Inputs, replication: &Replicat
 }
 
 fn loses_nodes(fault: &Fault) -> bool {
-    matches!(fault.what, Disruption::LoseNodes(_) | Disruption::Reclaim(_))
-        || matches!(fault.what.hits(), Hits::Zones | Hits::Regions)
+    fault.what.properties().node_loss.is_some()
 }
 
 /// Returns a gap if the loss of control plane nodes leaves etcd without a quorum. The simulated control plane does not
 /// run on nodes, so it would continue to replace pods.
-fn lost_control_plane(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Option<ExposedGap> {
+fn lost_control_plane(layout: &Layout<'_>, replication: &Replication) -> Option<ExposedGap> {
     let scenario = layout.scenario;
     let pools = scenario.nodes.values().flat_map(|pool| std::iter::repeat_n(pool, pool.count as usize));
     let has_role = |pool: &NodePool| CONTROL_PLANE_LABELS.iter().any(|label| pool.labels.contains_key(*label));
@@ -124,10 +121,11 @@ fn lost_control_plane(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     let fault = |own: &InjectionRecord| scenario.faults.get(usize::from(own.fault.0));
     let losses = injections.iter().filter(|own| fault(own).is_some_and(loses_nodes));
     let losses = losses.filter(|own| own.reach.nodes.iter().any(|node| members.contains(node)));
-    let named = inputs.extensions.named_nodes(scenario);
+    let named = scenario.named_nodes();
     let lost_at = |time| {
         let lasts = |own: &&InjectionRecord| {
-            let is_final = fault(own).is_some_and(|fault| matches!(fault.what, Disruption::Reclaim(_)));
+            let is_final =
+                fault(own).is_some_and(|fault| fault.what.properties().node_loss == Some(NodeLoss::Permanent));
             own.begun <= time && (is_final || own.ended.is_none_or(|ended| ended > time))
         };
         let hit = losses.clone().filter(lasts).flat_map(|own| own.reach.nodes.iter().copied());

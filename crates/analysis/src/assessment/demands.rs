@@ -3,13 +3,12 @@
 //! A team can choose three or four replicas, but not 40 or 400 req/s. A study therefore treats two configurations as
 //! alternatives only if they face the same demands.
 
-use language::extensions::Extensions;
-use language::schema::{Scenario, Workload};
-use models::chaos::operator::OperatorAction;
+use gameday_spec::schema::{Fault, Scenario, Workload};
 use sim_core::rng::hash_name;
 
-/// Hashes the demands of `scenario`: its traffic, faults, released versions, network, duration and checks.
-pub(crate) fn demands_hash(scenario: &Scenario, extensions: &Extensions) -> u64 {
+/// Hashes the demands of `scenario`: its traffic, faults, released versions, initial state, network, duration and
+/// checks.
+pub(crate) fn demands_hash(scenario: &Scenario) -> u64 {
     // Every field is named, so that a new one must be classified.
     let Scenario {
         workloads,
@@ -22,11 +21,16 @@ pub(crate) fn demands_hash(scenario: &Scenario, extensions: &Extensions) -> u64 
         expect,
         steady_state,
         min_resilience_score,
+        allow,
+        unknowns,
+        not_modelled,
+        // The design, apart from the state in which it begins.
+        nodes,
+        services,
         // The design.
         regions: _,
         cluster: _,
-        nodes: _,
-        services: _,
+        quotas: _,
         components: _,
         bundles: _,
         pipelines: _,
@@ -41,34 +45,22 @@ pub(crate) fn demands_hash(scenario: &Scenario, extensions: &Extensions) -> u64 
         scorecard: _,
         search: _,
         task: _,
-        not_modelled: _,
         calibration: _,
     } = scenario;
     let traffic = Vec::from_iter(workloads.values().map(traffic));
-    let actions = Vec::from_iter(actions.iter().filter(|action| is_stress(&action.deed)));
+    let faults = Vec::from_iter(faults.iter().map(Fault::as_demand));
+    let actions = Vec::from_iter(actions.iter().filter(|action| !action.deed.properties().is_response));
     // The strategy of a rollout is part of the design.
-    let versions = Vec::from_iter(releases.iter().map(|release| (&release.service, &release.when, &release.version)));
-    let checks = (expect, steady_state, min_resilience_score);
-    let extended = Vec::from_iter(extensions.written().filter(|(path, _)| !is_design(path)));
-    hash_name(&format!("{:?}", (traffic, faults, actions, versions, network, duration, warm_up, checks, extended)))
-}
+    let versions = releases.iter().map(|release| (&release.service, &release.when, release.version.as_demand()));
+    let versions = Vec::from_iter(versions);
+    let checks = (expect, steady_state, min_resilience_score, allow, unknowns, not_modelled);
 
-/// Whether the extension setting at `path` is part of the design. A setting in any other place counts as a demand, so
-/// that a new one cannot make a sweep pass on its mildest value.
-fn is_design(path: &str) -> bool {
-    let is_initial_state = [".down", ".cordoned", ".running"].iter().any(|name| path.ends_with(name));
-    match path.split(['.', '[']).next() {
-        Some("regions" | "cluster" | "quotas" | "nodes" | "services" | "components") => !is_initial_state,
-        // A team chooses the probes of a new version, the lock timeout of its migration and the surge of an upgrade.
-        Some("releases") => true,
-        Some("faults") => path.ends_with(".replace"),
-        _ => false,
-    }
-}
+    let cordoned = Vec::from_iter(nodes.values().flat_map(|pool| &pool.cordoned));
+    let down = Vec::from_iter(nodes.values().flat_map(|pool| &pool.down));
+    let running = Vec::from_iter(services.iter().filter_map(|(name, service)| Some((name, service.running.as_ref()?))));
+    let initial_state = (cordoned, down, running);
 
-/// Whether `action` can cause a failure. The other actions respond to one, so a team chooses them.
-fn is_stress(action: &OperatorAction) -> bool {
-    matches!(action, OperatorAction::Load(_) | OperatorAction::Drain(_) | OperatorAction::Stop(_))
+    hash_name(&format!("{:?}", (traffic, faults, actions, versions, network, duration, warm_up, checks, initial_state)))
 }
 
 /// `workload` without the settings of its clients, and the number of its persistent clients.

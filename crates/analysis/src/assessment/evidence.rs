@@ -2,12 +2,13 @@
 //! verdict, so stored replications can be assessed in any number and without their scenario.
 
 use gameday_engine::measure::StepMetrics;
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::{Allowance, During, Expect, Workload};
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Allowance, During, Expect, Workload};
 use models::component::HarmSignal;
 use models::raft::check::Rule;
-use models::traffic::{Arrivals, Profile};
+use models::spec::Arrivals;
+use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
@@ -124,7 +125,7 @@ impl Evidence {
         let (checks, named): (Vec<_>, Vec<_>) = check_samples::samples(layout, replication, values).into_iter().unzip();
         let named = layout.scenario.expect.iter().zip(&named).filter_map(|(expect, own)| Some((expect, own.as_ref()?)));
         let incidents = metrics::detect_incidents(layout, replication);
-        let collector = Collector { layout, allowances: inputs.allowances(), named: named.collect(), incidents };
+        let collector = Collector { layout, allowances: &layout.scenario.allow, named: named.collect(), incidents };
         let endings = Endings::new(layout, replication, incidents);
         let record = |incident: &DegradedPeriod| IncidentRecord {
             harm: incident.harm(),
@@ -142,7 +143,7 @@ impl Evidence {
         for outage in &mut hidden_outages {
             outage.is_allowed = match outage.harm {
                 Some(harm) => collector.allows(harm, &outage.subject),
-                None => inputs.allowances().contains(&Allowance::Restarts(outage.subject.clone())),
+                None => layout.scenario.allow.contains(&Allowance::Restarts(outage.subject.clone())),
             };
         }
         let mut pile_ups = PileUp::measure(layout, replication, values);
@@ -152,7 +153,7 @@ impl Evidence {
             incidents: incidents.iter().map(record).collect(),
             causes: chain.map(|cause| (cause.at, cause.claim)).collect(),
             cpu_peaks: cpu_peaks(layout, replication),
-            demands: demands_hash(layout.scenario, &inputs.extensions),
+            demands: demands_hash(layout.scenario),
             checks,
             is_steady: collector.is_steady(),
             headline: HEADLINE.map(|name| {

@@ -1,10 +1,10 @@
 //! Finds the gaps of a scenario that one replication exposed.
 
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::{Allowance, Exposure};
-use language::text::{Code, Problem};
-use language::validate::{self, KnownGap};
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Allowance, Exposure};
+use gameday_spec::text::{Code, Problem};
+use gameday_spec::validate::{self, KnownGap};
 use models::cluster::ReplicaSetId;
 use models::self_healing::Affected;
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,7 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     let mut found = Vec::from_iter(mismatch.map(|problem| ExposedGap::new(ConditionKind::Calibration, problem)));
     for (index, problem) in validate::fault_gaps(scenario, inputs) {
         let subject = layout.faults[index].clone();
-        let is_allowed = inputs.allowances().contains(&Allowance::NoEffect(subject.clone()));
+        let is_allowed = layout.scenario.allow.contains(&Allowance::NoEffect(subject.clone()));
         found.push(ExposedGap { subject, is_allowed, ..ExposedGap::new(ConditionKind::NoEffect, problem) });
     }
     found.extend(scenario.min_resilience_score.map(|_| unscored()));
@@ -48,9 +48,9 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
         let problem = Problem::new(Code::Unmeasured, "duration", message).help("lengthen the run, or raise `surge`");
         found.push(ExposedGap::new(ConditionKind::Gap, problem));
     }
-    found.extend(super::cluster_losses::find(layout, inputs, replication));
-    found.extend(super::idealised_recoveries::find(layout, inputs, replication));
-    let gaps = validate::gaps(scenario, inputs).into_iter();
+    found.extend(super::cluster_losses::find(layout, replication));
+    found.extend(super::idealised_recoveries::find(layout, replication));
+    let gaps = validate::gaps(scenario).into_iter();
     let gaps = gaps.filter(|gap| gap.is_scheduled || occurred(layout, replication, gap));
     found.extend(
         gaps.map(|gap| ExposedGap { service: gap.service, ..ExposedGap::new(ConditionKind::Gap, gap.problem) }),

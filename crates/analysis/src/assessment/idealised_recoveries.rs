@@ -1,28 +1,27 @@
 //! Finds the recoveries of one replication that are cleaner in the simulation than they may be in the real system.
 
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Allowance;
-use language::text::{Code, Problem, key};
-use models::component::Component;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Allowance;
+use gameday_spec::text::{Code, Problem, key};
 use models::requests::attribution::Mechanism;
+use models::spec::Component;
 use sim_core::condition::ConditionKind;
 
 use super::evidence::whole_seconds;
 use super::gap_exposure::ExposedGap;
 use crate::metrics::Replication;
 
-pub(super) fn find(layout: &Layout<'_>, inputs: &Inputs, replication: &Replication) -> Vec<ExposedGap> {
+pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
     let pools = layout.scenario.components.iter().filter_map(|(name, component)| match component {
-        Component::Pool(pool) if inputs.extensions.stated_former_primary(name).is_none() => Some((name, &pool.to)),
+        Component::Pool(pool) if pool.keeps_former_primary.is_none() => Some((name, &pool.to)),
         _ => None,
     });
     let failovers = pools.filter_map(|(pool, server)| followed_failover(layout, replication, pool, server));
-    failovers.chain(full_node(inputs, replication)).collect()
+    failovers.chain(full_node(layout, replication)).collect()
 }
 
 /// A simulated node that runs out of memory only loses a container. A real one can stall, and lose all its pods.
-fn full_node(inputs: &Inputs, replication: &Replication) -> Option<ExposedGap> {
+fn full_node(layout: &Layout<'_>, replication: &Replication) -> Option<ExposedGap> {
     let first = replication.measure.cluster.mechanisms.get(&Mechanism::FullNode)?.first()?;
     let message = format!(
         "a node runs out of memory at {}, and a real node can then stall and lose all its pods",
@@ -30,7 +29,7 @@ fn full_node(inputs: &Inputs, replication: &Replication) -> Option<ExposedGap> {
     );
     let help = "set memory limits that fit the nodes, or add `allow: [FullNode]` if yours reserve enough to stay ready";
     let gap = ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "nodes", message).help(help));
-    Some(ExposedGap { is_allowed: inputs.allowances().contains(&Allowance::FullNode), ..gap })
+    Some(ExposedGap { is_allowed: layout.scenario.allow.contains(&Allowance::FullNode), ..gap })
 }
 
 /// By default, a pool leaves a former primary at once. That is a guess if the former primary keeps running, except in a

@@ -6,8 +6,8 @@
 
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::objective::SlowBudget;
-use language::layout::Layout;
-use language::schema::{During, Workload};
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{During, Workload};
 use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;

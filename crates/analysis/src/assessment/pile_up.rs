@@ -2,10 +2,11 @@
 //! violates any check.
 
 use gameday_engine::measure::Readings;
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use models::component::{ComponentId, HarmSignal};
-use models::traffic::{Arrivals, Profile};
+use models::spec::Arrivals;
+use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use language::layout::Layout;
-use language::schema::Service;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Service;
 use models::cluster::{FailedStart, PendingStart, ReplicaSetId};
 use models::gitops::{Drift, SelfHeal};
 use models::self_healing::{Affected, Incident};

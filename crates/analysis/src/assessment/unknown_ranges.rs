@@ -5,9 +5,9 @@
 //! result is the same, no unknown matters. Otherwise the first replication tries the unknowns one at a time, and
 //! bisects the range of the first that changes the result.
 
-use language::inputs::Inputs;
-use language::schema::{Scenario, Unknown, UnknownRange};
-use language::unknown_values::assume;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::{Scenario, Unknown, UnknownRange};
+use gameday_spec::unknown_values::assume;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};
@@ -80,7 +80,7 @@ impl Evidence {
         has_idle_thread: bool,
         worst: Option<&Evidence>,
     ) -> Option<Evidence> {
-        let unknowns = scenario.open_unknowns(inputs);
+        let unknowns = inputs.open_unknowns(scenario);
         if unknowns.is_empty() || self.incomplete.is_some() {
             return Some(self);
         }
@@ -129,7 +129,7 @@ pub(crate) fn at_worst(
     replication: u32,
     simulate: Simulate<'_>,
 ) -> Option<Evidence> {
-    let unknowns = scenario.open_unknowns(inputs);
+    let unknowns = inputs.open_unknowns(scenario);
     let is_needed = !unknowns.is_empty() && replication < AT_BOTH_ENDS && !scenario.expect.is_empty();
     is_needed.then(|| Explorer { scenario, inputs, unknowns, simulate }.at_end(End::Worst))?
 }

@@ -5,9 +5,9 @@
 
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::chaos::AROUND;
-use language::layout::Layout;
-use language::schema::{Fault, Target};
-use models::chaos::Disruption;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Fault, Target};
+use models::spec::Slowdown;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 
@@ -49,11 +49,9 @@ pub(crate) fn achieved_slowdowns(layout: &Layout<'_>, replication: &Replication)
 }
 
 fn measure(layout: &Layout<'_>, replication: &Replication, index: usize, fault: &Fault) -> Option<AchievedSlowdown> {
-    let factor = match fault.what {
-        Disruption::Slow(slow) => Some(slow.0),
-        Disruption::DiskStress(stress) => Some(stress.0),
-        Disruption::CpuStress(_) | Disruption::Latency(_) => None,
-        _ => return None,
+    let factor = match fault.what.properties().slowdown? {
+        Slowdown::Factor(factor) => Some(factor),
+        Slowdown::Unstated => None,
     };
     let service = layout.service(fault.target.service.as_ref()?);
     let steps = &replication.measure.services[usize::from(service.0)].calls.steps;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::Calls;
-use language::layout::{Caller, Layout, Site};
-use language::schema::{Scenario, Step, walk};
+use gameday_spec::layout::{Caller, Layout, Site};
+use gameday_spec::schema::{Scenario, Step, walk};
 use sim_core::results::Table;
 
 use super::Replication;

@@ -4,7 +4,7 @@ use gameday_engine::measure::Measure;
 use gameday_engine::measure::chaos::{AROUND, ActionRecord, ChaosMeter, InjectionRecord};
 use gameday_engine::measure::cluster::ClusterMeter;
 use gameday_engine::measure::cluster::RecoveryEnd;
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use models::self_healing::Affected;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;

@@ -2,10 +2,10 @@
 
 use std::cell::OnceCell;
 
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::{During, Expect, Scenario};
-use language::text::{Code, Problem};
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{During, Expect, Scenario};
+use gameday_spec::text::{Code, Problem};
 
 use super::{Catalogue, NameError, catalogue};
 

@@ -5,8 +5,8 @@
 //! service, or on a node without pods, is therefore not reported.
 
 use gameday_engine::measure::chaos::AROUND;
-use language::layout::{Caller, Layout};
-use language::schema::InjectionSpec;
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::schema::InjectionSpec;
 use models::chaos::{Hits, Named};
 use models::metric_spec::Kind;
 use models::requests::attribution::Mechanism;

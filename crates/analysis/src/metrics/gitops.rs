@@ -1,6 +1,6 @@
 //! Lists the changes that GitOps controllers reverted.
 
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use models::gitops::{Drift, Reverted};
 use sim_core::results::Table;
 

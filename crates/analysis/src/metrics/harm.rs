@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;

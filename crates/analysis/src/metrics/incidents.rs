@@ -12,7 +12,7 @@ pub(super) mod queues;
 pub(super) mod replication_lag;
 pub(crate) mod requests;
 
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};

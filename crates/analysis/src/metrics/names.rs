@@ -11,8 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::subject::possible_names;
+use gameday_spec::text::{Suggestion, closest};
 use indexmap::IndexSet;
-use language::text::{Suggestion, closest};
 use sim_core::metric;
 use sim_core::metric_value::{Attention, Metric};
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use models::cluster::PodState;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::world::World;

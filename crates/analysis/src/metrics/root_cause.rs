@@ -56,7 +56,7 @@ use std::ops::Range;
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::causes::{BadRequests, StepCauses};
 use gameday_engine::topology::Topology;
-use language::layout::{Caller, Layout};
+use gameday_spec::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::cluster::ReplicaSetId;
 use models::requests::attribution::{DegradationCause, Held, Holder, Kind, Part};

@@ -1,6 +1,6 @@
 //! Describes why pods of StatefulSets could not run.
 
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use models::stateful::{Stall, StallReason, VolumeScope};
 use sim_core::Time;
 use sim_core::results::Table;

@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::subject::Subject;
-use language::layout::Layout;
-use language::schema::InjectionSpec;
-use language::text::key;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::InjectionSpec;
+use gameday_spec::text::key;
 use models::chaos::{FaultId, Named};
 use sim_core::Time;
 use sim_core::results::DegradedPeriod;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 
 #[test]
 fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {

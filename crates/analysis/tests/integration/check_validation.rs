@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use gameday_spec::text::Source;
 use insta::assert_snapshot;
-use language::text::Source;
 
 /// A valid scenario that uses all cluster settings.
 const GOOD: &str = include_str!("good.ron");

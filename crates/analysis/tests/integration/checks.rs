@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 use sim_core::results::{Check, Verdict};
 
 /// Two servers with a total capacity of 200 req/s. One is down from minute 5 to minute 10 of 15.

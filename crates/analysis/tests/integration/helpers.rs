@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 use sim_core::results::Results;
 
 /// Runs a scenario's text.

@@ -12,8 +12,8 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::scraped_series;
 use gameday_engine::monitor::ScrapedSeries;
-use language::Loaded;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use sim_core::results::Results;
 
 use crate::support::TempFolder;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 use sim_core::results::Results;
 
 /// Runs a service with ten replicas, and releases a new version after 30 s.

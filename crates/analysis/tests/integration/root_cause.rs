@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use language::text::Source;
+use gameday_spec::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::root_cause::Evidence;
 

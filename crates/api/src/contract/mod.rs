@@ -11,8 +11,8 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use language::Loaded;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use models::balance::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Picked, Settled};
 use models::check::Ledger;
 use models::service::ServiceId;
@@ -55,7 +55,7 @@ pub fn autoscaler(strategy: &str) {
     let set = format!("services.api.autoscaler={strategy}");
     let unchecked = Source::new("contract.ron", SYSTEM)
         .set(&set)
-        .and_then(|source| language::schema::Scenario::from_source(&source));
+        .and_then(|source| gameday_spec::schema::Scenario::from_source(&source));
     let limits = unchecked.ok().map(|scenario| scenario.services["api"].autoscaler.limits());
     let limits = limits.map(|limits| limits.unwrap_or_else(|| panic!("{strategy} must declare its limits")));
     let replicas = limits.map_or(4, |limits| 4.min(limits.max).max(limits.min));
@@ -93,7 +93,7 @@ fn load(overrides: &[String]) -> Loaded {
     let loaded = parse(
         &Source::new("contract.ron", SYSTEM).set_all(overrides).unwrap_or_else(|error| panic!("{}", error.message)),
     );
-    let again = parse(&Source::new("the written scenario", loaded.written()));
+    let again = parse(&Source::new("the written scenario", loaded.scenario.written()));
     assert!(again.scenario == loaded.scenario, "the settings must be the same after they are written and read again");
     loaded
 }

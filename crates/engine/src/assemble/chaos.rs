@@ -1,9 +1,11 @@
 //! Adds faults, operator actions and steady-state checks to a world, and locates the remote components that they affect.
 
-use language::schema::{SteadyState, Target};
-use models::chaos::{self, BuildContext, Disruption, SlowResponse};
-use models::component::{Component, Host};
+use gameday_spec::schema::{Fault, SteadyState, Target};
+use models::chaos::{self, BuildContext, SlowResponse};
+use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};
+use models::spec::Component;
+use models::spec::Disruption;
 use models::world::World;
 use sim_core::SimDuration;
 
@@ -16,18 +18,13 @@ impl Assembly<'_> {
         let context = BuildContext { changes, ..self.layout.chaos_context(self.inputs) };
         for (index, (spec, title)) in self.scenario.injections().zip(&self.layout.faults).enumerate().skip(first) {
             // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
-            let mut fault = chaos::Fault::new(title, spec.what, spec.when, &context, self.seed);
+            let mut fault = chaos::Fault::on_schedule(title, spec.what, spec.when.build(&context), &context, self.seed);
             (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
             fault.lasts = spec.lasts;
-            if let Some(Disruption::Slow(slow)) = self.scenario.faults.get(index).map(|fault| &fault.what)
-                && self.inputs.extensions.slows_whole_response(index)
-            {
+            fault.until = spec.until.map(|trigger| trigger.resolve(&context));
+            if let Some(Fault { what: Disruption::Slow(slow), whole: true, .. }) = self.scenario.faults.get(index) {
                 fault.disruption = Box::new(SlowResponse::new(*slow));
             }
-            if let Some((_, settings)) = self.inputs.extensions.drain_variants(index).next() {
-                fault.disruption = settings.build(&context);
-            }
-            let fault = fault.until(spec.until, &context);
             let id = world.add_fault(match spec.people {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
@@ -90,7 +87,7 @@ impl Assembly<'_> {
     fn target(&self, target: &Target) -> chaos::Target {
         let layout = &self.layout;
         let region = target.region.as_ref().map(|name| layout.region(name));
-        let zone = target.zone.map(|zone| match self.scenario.regions.is_empty() {
+        let zone = target.zone_number().map(|zone| match self.scenario.regions.is_empty() {
             true => ZoneId(zone),
             false => layout.zones(region.unwrap_or(RegionId(0)))[usize::from(zone)].1,
         });
@@ -103,7 +100,7 @@ impl Assembly<'_> {
             region,
             zone,
             pool: target.pool.as_ref().map(|name| layout.pool(name)),
-            node: target.node.map(NodeId),
+            node: target.node_number().map(NodeId),
             count: target.count,
             share: target.percent.map(|percent| percent.fraction()),
         }

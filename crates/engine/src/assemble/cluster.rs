@@ -1,9 +1,10 @@
 //! Adds the control plane, replica sets, autoscalers and probes to a world.
 
-use language::layout::Caller;
-use language::schema::{ControlPlane, CountedMessages, Group, Pod, PodContainer, RaftGroup, Service, SourcedSignal};
+use gameday_spec::layout::Caller;
+use gameday_spec::schema::{
+    ControlPlane, CountedMessages, Group, Pod, PodContainer, RaftGroup, Service, SourcedSignal, sourced_signals,
+};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, SignalView, Source, Template};
-use models::component::Component;
 use models::consensus::ConsensusGroupSettings;
 use models::cpu::CpuSettings;
 use models::place::{NodeId, Place, RegionId, ZoneId};
@@ -12,8 +13,10 @@ use models::pod::probe::ProbeKind;
 use models::pod::termination::Termination;
 use models::raft::group::GroupSettings;
 use models::requests::plan::SiteId;
-use models::scale::{Autoscaler, Scale, ScaleContext, Signal};
+use models::scale::{Scale, ScaleContext, Signal};
 use models::service::ServiceId;
+use models::spec::Autoscaler;
+use models::spec::Component;
 use models::world::World;
 use sim_core::{Distribution, Draw, RequestRng, SimDuration};
 
@@ -107,25 +110,18 @@ impl Assembly<'_> {
         }
         let others = pod.containers.iter().map(|container| self.container(container, &pod)).collect();
         world.set_containers(id, (service.main_container(name), pod.cpu, pod.memory), others);
-        let rules = &self.inputs.extensions.template(self.scenario, name, service.first_version()).1;
         for (number, group) in service.all_groups().into_iter().enumerate() {
             let replica_set = world.add_replica_set(id, group.replicas, self.template(service, &group, sites));
             if let Some(stateful) = service.stateful {
                 world.set_stateful(replica_set, stateful, service.filled_rollout().min_ready());
             }
-            self.add_pod_rules(
-                world,
-                replica_set,
-                &PodSet { name, service, rules, number, group: &group, version: None },
-            );
+            self.add_pod_rules(world, replica_set, &PodSet { name, service, number, group: &group, version: None });
             let autoscaler = group.autoscaler.as_ref().unwrap_or(&service.autoscaler);
             if let Some((scale, sources)) = self.autoscaler(id, autoscaler) {
                 world.set_autoscaler(replica_set, scale, sources);
             }
-            if group.autoscaler.is_none() {
-                let sources = self.inputs.extensions.metric_sources(name, autoscaler);
-                world.set_signal_views(replica_set, sources.iter().map(|own| self.signal_view(own)).collect());
-            }
+            let signals = sourced_signals("", autoscaler);
+            world.set_signal_views(replica_set, signals.iter().map(|signal| self.signal_view(signal)).collect());
         }
     }
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Caller;
-use language::schema::{Service, Step};
+use gameday_spec::layout::Caller;
+use gameday_spec::schema::{Service, Step};
 use models::component::{BuildContext, ComponentId, DataOwner, Division, Guest};
 use models::requests::plan::{EndpointId, SiteId};
 use models::service::ServiceId;
+use models::spec::Component;
 use models::world::World;
 use sim_core::{Draw, Seed, SimDuration};
 
@@ -43,7 +44,7 @@ impl Assembly<'_> {
                 seed: Seed::new(self.seed.stream(&format!("component/{name}")).next_u64()),
             };
             world.add_component(component.build(context));
-            if self.inputs.extensions.keeps_former_primary(name) {
+            if matches!(component, Component::Pool(pool) if pool.keeps_former_primary == Some(true)) {
                 world.keep_former_primary(id);
             }
         }

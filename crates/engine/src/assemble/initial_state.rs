@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use language::schema::{NamedNode, RunningPod};
+use gameday_spec::schema::{NamedNode, RunningPod};
 use models::cluster::InitialPod;
 use models::place::NodeId;
 use models::world::World;
@@ -12,12 +12,11 @@ use super::Assembly;
 impl Assembly<'_> {
     /// All replica sets must have been added.
     pub(super) fn add_initial_state(&self, world: &mut World) {
-        let extensions = &self.inputs.extensions;
-        let nodes = extensions.named_nodes(self.scenario);
+        let nodes = self.scenario.named_nodes();
         let those = |is: fn(&&NamedNode<'_>) -> bool| nodes.iter().filter(is).map(|node| NodeId(node.number)).collect();
         world.set_initial_nodes(those(|node| node.is_cordoned), those(|node| node.is_down));
         let ids = BTreeMap::from_iter(nodes.iter().map(|node| (node.name, NodeId(node.number))));
-        for name in self.scenario.services.keys().filter(|name| !extensions.running(name).is_empty()) {
+        for (name, service) in self.scenario.services.iter().filter(|(_, service)| !service.initial_pods().is_empty()) {
             let sets = Vec::from_iter(self.layout.pods_of(self.layout.service(name)));
             let initial = |pod: &RunningPod| {
                 let set = sets
@@ -30,7 +29,7 @@ impl Assembly<'_> {
                     pod.age,
                 )
             };
-            world.set_initial_pods(sets[0], extensions.running(name).iter().map(initial).collect());
+            world.set_initial_pods(sets[0], service.initial_pods().iter().map(initial).collect());
         }
     }
 }

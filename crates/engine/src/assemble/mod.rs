@@ -12,18 +12,18 @@ mod pod_rules;
 mod releases;
 mod request_plan;
 
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::{Scenario, Service, Workload, by_name};
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Scenario, Service, Workload, by_name};
 use models::balance::{Balance, BuildContext, Pool};
-use models::component::Component;
-use models::network::{Network, Region};
+use models::network::Network;
 use models::place::RegionId;
 use models::requests::clients::Clients;
 use models::requests::plan::{EndpointId, SiteId};
 use models::requests::tokens::{Lengths, Tokens};
 use models::requests::workload::{self, ArrivalStream, Shares, Source};
 use models::service::{ServiceId, ServiceSettings};
+use models::spec::Component;
 use models::traffic::Works;
 use models::world::World;
 use sim_core::rng::hash_name;
@@ -33,7 +33,7 @@ use self::request_plan::Planned;
 use crate::measure::objective::Objective;
 use crate::topology::Topology;
 
-/// Builds the world that `scenario` describes; panics if it has not been [validated](language::validate).
+/// Builds the world that `scenario` describes; panics if it has not been [validated](gameday_spec::validate).
 pub fn assemble(scenario: &Scenario, inputs: &Inputs, seed: Seed) -> World {
     let mut world = Assembly::new(scenario, inputs, seed).world();
     crate::monitor::instrument(&mut world, scenario, inputs);
@@ -65,7 +65,7 @@ impl<'a> Assembly<'a> {
     }
 
     fn network(&self) -> Network {
-        let regions: Vec<(String, Region)> = self.scenario.regions.clone().into_iter().collect();
+        let regions = self.scenario.network_regions();
         match &self.scenario.network {
             None if regions.is_empty() => Network::instant(),
             settings => Network::new(&settings.clone().unwrap_or_default(), &regions, &self.inputs.recordings),
@@ -115,7 +115,8 @@ impl<'a> Assembly<'a> {
             identity: hash_name(name),
             workers: service.workers,
             queue: service.queue,
-            discipline: service.discipline,
+            // `set_discipline` replaces this released form.
+            discipline: Default::default(),
             proxy: service.filled_proxy(),
             shedding: service.shedding,
             retry_after: service.retry_after,
@@ -129,6 +130,7 @@ impl<'a> Assembly<'a> {
         let max_weight = service.groups.iter().map(|group| group.weight).max().unwrap_or(1);
         let pool = pool.with_locality(service.routing.locality).with_slow_start(service.routing.slow_start, max_weight);
         assert_eq!(world.add_service(settings, pool), id, "service IDs match the layout");
+        world.set_discipline(id, service.discipline);
         if let Some(lag) = &service.routing.endpoint_lag {
             world.set_endpoint_lag(id, lag.sampler(&self.inputs.recordings));
         }

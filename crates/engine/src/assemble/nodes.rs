@@ -1,6 +1,6 @@
 //! Adds node pools to a world.
 
-use language::schema::NodePool;
+use gameday_spec::schema::NodePool;
 use models::cluster::{Pool, Provision};
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::pod::Resources;
@@ -46,7 +46,7 @@ impl Assembly<'_> {
                 reserved: pool.reserved.map_or(0, |reserved| reserved.count),
                 rng: seed.stream(&format!("pool/{name}")),
             };
-            let names = self.inputs.extensions.node_names(name);
+            let names = &pool.names;
             world.add_pool(Pool::new(name, node, self.places_of(pool), provision).with_names(names), pool.count);
         }
         if scenario.nodes.values().any(|pool| pool.scale.is_some()) {
@@ -72,7 +72,7 @@ impl Assembly<'_> {
         let place = |(number, zones): (usize, &Vec<(RegionId, ZoneId)>)| {
             let (region, zone) = zones[number];
             let name = self.scenario.regions.get_index(usize::from(region.0)).expect("a region of the scenario").0;
-            let labels = [(REGION_KEY, name.clone()), (ZONE_KEY, self.inputs.extensions.zone_name(name, number))];
+            let labels = [(REGION_KEY, name.clone()), (ZONE_KEY, self.scenario.zone_name(name, number))];
             let labels = labels.map(|(key, value)| (key.to_owned(), value));
             (Place { region, zone, node: NodeId::default() }, labels.into())
         };

@@ -1,12 +1,12 @@
 //! Builds the configuration changes that operator actions apply during a run.
 
-use language::layout::each_call;
-use language::schema::{InjectionSpec, Scenario};
+use gameday_spec::layout::each_call;
+use gameday_spec::schema::{InjectionSpec, Scenario};
 use models::chaos::Named;
 use models::chaos::operator::{Change, Changes};
-use models::policy::CallPolicy;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
+use models::spec::CallPolicy;
 use sim_core::SimDuration;
 
 use super::Assembly;

@@ -1,6 +1,6 @@
 //! Adds CI/CD pipelines to a world, with their jobs and the teams that push changes.
 
-use language::schema::{Team, by_name};
+use gameday_spec::schema::{Team, by_name};
 use models::cluster::ReleaseId;
 use models::pipeline::{self, Change, Pipeline};
 use models::requests::workload::Shares;
@@ -31,7 +31,7 @@ impl Assembly<'_> {
         let change = |(weight, change): (f64, &String)| {
             let index = self.layout.releases.iter().position(|release| release == change);
             let index = index.expect("validated changes are releases");
-            let faulty = self.scenario.releases[index].version.is_faulty();
+            let faulty = self.scenario.is_defect(change, &self.scenario.releases[index].version);
             (weight, Change { release: ReleaseId(index as u16), faulty })
         };
         let changes: Vec<(f64, Change)> = changes.into_iter().map(change).collect();

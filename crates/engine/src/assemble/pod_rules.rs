@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use language::schema::{Group, Neighbour, PodOwner, PodRules, Service, Spread, Version};
+use gameday_spec::schema::{Group, Neighbour, PodOwner, Service, Spread, Version};
 use models::cluster::{QuotaAmounts, ReplicaSetId, UNREACHABLE_TAINT};
 use models::pod::Resources;
 use models::schedule::defaults::{HOSTNAME_KEY, REGION_KEY};
@@ -29,7 +29,6 @@ pub(super) struct PodSet<'a> {
     pub(super) name: &'a str,
     /// The service, with the pod template of this version.
     pub(super) service: &'a Service,
-    pub(super) rules: &'a PodRules<'a>,
     /// A number that no other set of the service has.
     pub(super) number: usize,
     pub(super) group: &'a Group,
@@ -39,12 +38,11 @@ pub(super) struct PodSet<'a> {
 
 impl Assembly<'_> {
     pub(super) fn add_pod_rules(&self, world: &mut World, id: ReplicaSetId, set: &PodSet<'_>) {
-        let is_daemon = self.inputs.extensions.owner(set.name) == PodOwner::DaemonSet;
+        let is_daemon = set.service.owner == PodOwner::DaemonSet;
         let automatic = DAEMON_TOLERATIONS.iter().filter(|_| is_daemon);
         let automatic = automatic
             .map(|(key, effect)| (Toleration { key: (*key).to_owned(), value: None, effect: Some(*effect) }, None));
-        let own =
-            set.service.pod.tolerations.iter().enumerate().map(|(at, own)| (own.clone(), set.rules.stays_for(at)));
+        let own = set.service.pod.tolerations.iter().map(|toleration| (toleration.matcher(), toleration.stays_for));
         let tolerations = Vec::from_iter(automatic.chain(own));
         if !self.scenario.nodes.is_empty() {
             let all = tolerations.iter().map(|(own, _)| own.clone()).collect();
@@ -54,18 +52,18 @@ impl Assembly<'_> {
     }
 
     fn class(&self, set: &PodSet<'_>) -> ClassSpec {
-        let PodSet { name, service, rules, .. } = *set;
+        let PodSet { name, service, .. } = *set;
         let pod = service.filled_pod();
         let mut labels = pod.labels.clone();
         labels.extend(set.own_labels(true));
         let gpus = Some(self.scenario.gpus_of(name, set.version)).filter(|gpus| *gpus > 0);
         let gpus = gpus.map(|gpus| (GPU.to_owned(), u64::from(gpus)));
-        let owner = match self.inputs.extensions.owner(name) {
+        let owner = match service.owner {
             PodOwner::DaemonSet => Owner::DaemonSet,
             PodOwner::Nobody => Owner::Nobody,
             _ => Owner::Replicated,
         };
-        let mut apart = set.affinity("apart", &pod.apart);
+        let mut apart = set.affinity(&pod.apart);
         // Without surge, the new pod of a DaemonSet waits until the old one has left its node.
         let bounds = service.filled_rollout().bounds(service.replica_count());
         if owner == Owner::DaemonSet && bounds.is_some_and(|(surge, _)| surge == 0) {
@@ -73,11 +71,11 @@ impl Assembly<'_> {
         }
         // The default constraints count the pods of a ReplicaSet, but all pods of a StatefulSet.
         let has_revisions = service.stateful.is_none() && service.groups.len() <= 1;
-        let overhead = rules.overhead();
+        let overhead = pod.overhead.unwrap_or_default();
         ClassSpec {
             labels,
             priority: pod.priority,
-            preempts: rules.preempts(),
+            preempts: pod.preempts,
             requests: Requests {
                 cpu: pod.effective_cpu(),
                 memory: pod.effective_memory(),
@@ -85,11 +83,11 @@ impl Assembly<'_> {
             },
             overhead: Resources { cpu: overhead.cpu, memory: overhead.memory }.into(),
             node_affinity: set.node_affinity(),
-            pod_affinity: set.affinity("near", &pod.near),
+            pod_affinity: set.affinity(&pod.near),
             pod_anti_affinity: apart,
-            spread: pod.spread.iter().enumerate().map(|(index, spread)| set.spread(index, spread)).collect(),
+            spread: pod.spread.iter().map(|spread| set.spread(spread)).collect(),
             spread_with: (owner == Owner::Replicated).then(|| selector(&set.own_labels(has_revisions))),
-            host_ports: rules.host_ports(),
+            host_ports: pod.host_ports.clone(),
             owner,
             grace: pod.termination.grace_period,
             ..ClassSpec::default()
@@ -98,15 +96,14 @@ impl Assembly<'_> {
 
     /// Adds the quotas and the budgets that cover several services. All replica sets must have been added.
     pub(super) fn add_shared_limits(&self, world: &mut World) {
-        let extensions = &self.inputs.extensions;
         let mut budgets: BTreeMap<&String, Vec<ServiceId>> = BTreeMap::new();
-        for name in self.scenario.services.keys() {
-            if let Some(budget) = extensions.shared_budget(name) {
+        for (name, service) in &self.scenario.services {
+            if let Some(budget) = &service.shared_budget {
                 budgets.entry(budget).or_default().push(self.layout.service(name));
             }
         }
         budgets.values().for_each(|services| world.share_budget(services));
-        for (_, quota) in extensions.quotas() {
+        for quota in self.scenario.quotas.values() {
             let all = self.scenario.services.keys().filter(|_| quota.services.is_empty());
             let names = std::collections::BTreeSet::from_iter(quota.services.iter().chain(all));
             let sets = names.into_iter().flat_map(|name| {
@@ -127,14 +124,13 @@ impl Assembly<'_> {
 
     fn quota_usage(&self, name: &str, id: ReplicaSetId) -> QuotaAmounts {
         let version = self.layout.pods[usize::from(id.0)].version;
-        let (own, rules) = self.inputs.extensions.template(self.scenario, name, version);
-        let service = own.as_ref().unwrap_or(&self.scenario.services[name]);
+        let service = self.scenario.service_at(name, version);
         let mut pod = service.filled_pod();
         let requests = pod.requests().unwrap_or_default();
         // Limits add up over the containers by the same rule as requests.
         (pod.cpu, pod.memory) = (pod.cpu_limit, service.memory.map(|memory| memory.limit));
         pod.containers.iter_mut().for_each(|own| (own.cpu, own.memory) = (own.cpu_limit, own.memory_limit));
-        let (limits, overhead) = (pod.requests().unwrap_or_default(), rules.overhead());
+        let (limits, overhead) = (pod.requests().unwrap_or_default(), pod.overhead.unwrap_or_default());
         let [[cpu, memory], [cpu_limit, memory_limit]] = [requests, limits]
             .map(|own| [own.cpu.as_milli() + overhead.cpu.as_milli(), own.memory.count() + overhead.memory.count()]);
         [1, cpu, memory, cpu_limit, memory_limit]
@@ -148,26 +144,25 @@ impl PodSet<'_> {
         of_set.into_iter().chain([("app".to_owned(), self.name.to_owned())]).collect()
     }
 
-    fn spread(&self, index: usize, spread: &Spread) -> SpreadConstraint {
-        let rules = self.rules;
-        let own = self.own_labels(rules.is_per_version(index));
-        let counted = rules.counted(index).filter(|_| !rules.is_per_version(index)).unwrap_or(own);
+    fn spread(&self, spread: &Spread) -> SpreadConstraint {
+        let own = self.own_labels(spread.per_version);
+        let counted = spread.counted.clone().filter(|_| !spread.per_version).unwrap_or(own);
         let policy = |is_honored| if is_honored { NodePolicy::Honor } else { NodePolicy::Ignore };
         SpreadConstraint {
             when_unsatisfiable: spread.otherwise,
-            min_domains: rules.min_domains(index),
-            node_affinity_policy: policy(rules.honors_affinity(index)),
-            node_taints_policy: policy(rules.honors_taints(index)),
+            min_domains: spread.min_domains,
+            node_affinity_policy: policy(spread.honor_affinity),
+            node_taints_policy: policy(spread.honor_taints),
             ..SpreadConstraint::new(spread.over.key(), spread.max_skew, selector(&counted))
         }
     }
 
-    /// Splits the rules in `list`, which is `near` or `apart`, into required terms and weighted preferred terms.
-    fn affinity(&self, list: &str, neighbours: &[Neighbour]) -> PodAffinity {
+    /// Splits the rules of `near` or `apart` into required terms and weighted preferred terms.
+    fn affinity(&self, neighbours: &[Neighbour]) -> PodAffinity {
         let mut affinity = PodAffinity::default();
-        for (index, Neighbour { labels, on, weight }) in neighbours.iter().enumerate() {
+        for Neighbour { labels, on, weight, same_version } in neighbours {
             let mut term = term(labels, on.key());
-            if let (Selector::Where(all), true) = (&mut term.selector, self.rules.is_same_version(list, index)) {
+            if let (Selector::Where(all), true) = (&mut term.selector, *same_version) {
                 all.extend(self.own_labels(true).iter().map(|(key, value)| Requirement::equal(key, value)));
             }
             match weight {

@@ -1,6 +1,8 @@
 //! Adds releases to a world: the pod template, defects and rollout strategy of each new version.
 
-use language::schema::{Release, Version, When};
+use std::borrow::Cow;
+
+use gameday_spec::schema::{Release, Version, When};
 use models::cluster::{self, Defects, ReplicaSetId, Template};
 use models::world::World;
 use sim_core::Time;
@@ -15,10 +17,8 @@ impl Assembly<'_> {
     pub(super) fn add_releases(&self, world: &mut World, probes: &[ProbeSites]) {
         let mut known: usize = self.scenario.services.values().map(|service| service.groups.len().max(1)).sum();
         for (release, title) in self.scenario.releases.iter().zip(&self.layout.releases) {
-            let (index, name, service) =
-                self.scenario.services.get_full(&release.service).expect("validated services exist");
-            let (own, rules) = &self.inputs.extensions.template(self.scenario, name, &release.version.name);
-            let service = own.as_ref().unwrap_or(service);
+            let (index, name, _) = self.scenario.services.get_full(&release.service).expect("validated services exist");
+            let service = &self.scenario.service_at(name, &release.version.name);
             let groups = service.all_groups();
             let group = groups.first().expect("a service has a group");
             let head = self.layout.pods_of(self.layout.service(name)).next().expect("a service has pods");
@@ -36,15 +36,15 @@ impl Assembly<'_> {
             };
             let at = release.when.map(|When::At(at)| Time::ZERO + at);
             let rollout = release.rollout.clone().unwrap_or_else(|| service.filled_rollout());
-            let migration = self.scenario.migration(release).map(|how| (self.layout.component(&how.of), how.clone()));
+            let migration = self.scenario.migration(release).map(|how| (self.layout.component(&how.of), how.change()));
             let added = cluster::Release { at, version, rollout, slow: release.slow, migration, again };
             let (_, added) = world.add_release(head, added);
             assert_eq!(added, pods, "replica set IDs match the layout");
             for number in (usize::from(pods.0)..usize::from(pods.0) + sets).filter(|_| is_new) {
                 let id = ReplicaSetId(number as u16);
                 let version = Some(&release.version);
-                self.add_pod_rules(world, id, &PodSet { name, service, rules, number, group, version });
-                if own.is_some() {
+                self.add_pod_rules(world, id, &PodSet { name, service, number, group, version });
+                if matches!(service, Cow::Owned(_)) {
                     let pod = service.filled_pod();
                     let others = pod.containers.iter().map(|container| self.container(container, &pod)).collect();
                     let main = (service.main_container(name), pod.cpu, pod.memory);
@@ -56,9 +56,9 @@ impl Assembly<'_> {
 
     /// Limits how long migrations wait for their locks. The components must have been added already.
     pub(super) fn add_lock_timeouts(&self, world: &mut World) {
-        for (index, release) in self.scenario.releases.iter().enumerate() {
-            if let (Some(migration), Some(timeout)) =
-                (&release.version.migration, self.inputs.extensions.lock_timeout(index))
+        for release in &self.scenario.releases {
+            if let Some(migration) = &release.version.migration
+                && let Some(timeout) = migration.lock_timeout
             {
                 world.set_lock_timeout(self.layout.component(&migration.of), self.layout.pods_after(release), timeout);
             }
@@ -88,7 +88,8 @@ impl Assembly<'_> {
     /// The defects of a release's version, if it has any.
     fn defects(&self, Release { service, version, .. }: &Release) -> Option<Defects> {
         let endpoint = |name: &String| self.endpoint(&format!("{service}/{name}"));
-        let harmless = Version { latency: 1.0, startup: None, migration: None, ..version.clone() };
+        let harmless =
+            Version { latency: 1.0, startup: None, migration: None, pod: None, probes: None, ..version.clone() };
         (!harmless.is_bare()).then(|| Defects {
             error_rate: version.error_rate.fraction(),
             leak: version.leak,

@@ -1,12 +1,13 @@
 //! Compiles endpoints and call sites into the plan that requests execute.
 
-use language::schema::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
+use gameday_spec::schema::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
 use models::balance::ServerGroup;
-use models::component::Component;
 use models::outcome::Outcome;
-use models::policy::{CallPolicy, Timeout};
+use models::policy::Timeout;
 use models::requests::plan::{Asks, By, Failover, Plan, SiteId, Step as Compiled, Wanted};
 use models::service::ServiceId;
+use models::spec::CallPolicy;
+use models::spec::Component;
 use sim_core::stats::ensemble::Skill;
 
 use super::Assembly;

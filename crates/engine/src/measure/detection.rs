@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::layout::{Caller, Layout};
-use language::schema::{Fault, SteadyState, Target};
-use models::chaos::{CheckId, Disruption, Named};
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::schema::{Fault, SteadyState, Target};
+use models::chaos::{CheckId, Named};
 use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
@@ -12,6 +12,7 @@ use models::raft::MemberId;
 use models::requests::workload::WorkloadId;
 use models::self_healing::Affected;
 use models::service::ServiceId;
+use models::spec::{Impact, Prerequisite};
 
 use super::chaos::InjectionRecord;
 use crate::topology::Topology;
@@ -78,14 +79,15 @@ struct Aim {
 
 impl Aim {
     fn new(layout: &Layout<'_>, fault: &Fault) -> Aim {
-        let mut aim = Aim { overloads_api: matches!(fault.what, Disruption::GreedyAgents(_)), ..Aim::default() };
+        let properties = fault.what.properties();
+        let mut aim = Aim { overloads_api: properties.needs == Some(Prerequisite::ApiCapacity), ..Aim::default() };
         let sides = [&fault.target, &fault.from];
         for side in sides {
             aim.named.components.extend(side.component.as_deref().map(|name| layout.component(name)));
             aim.named.workloads.extend(side.workload.as_deref().map(|name| layout.workload(name)));
         }
         let is_place = |side: &&Target| side.service.is_none() && side.component.is_none() && side.workload.is_none();
-        aim.isolates_nodes = matches!(fault.what, Disruption::Partition(_)) && sides.iter().all(is_place);
+        aim.isolates_nodes = properties.impacts.contains(&Impact::Partition) && sides.iter().all(is_place);
         match fault.what.names() {
             Named::Emptied(name) => _ = aim.named.components.insert(layout.component(name)),
             Named::Release(name) => {

@@ -44,8 +44,8 @@ pub mod windows;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use language::layout::{Layout, each_call};
-use language::schema::{LIMIT_DEFAULT, Scenario, Workload};
+use gameday_spec::layout::{Layout, each_call};
+use gameday_spec::schema::{LIMIT_DEFAULT, Scenario, Workload};
 use models::outcome::Outcome;
 use models::place::RegionId;
 use models::policy::Turn;

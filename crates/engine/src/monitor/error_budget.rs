@@ -1,6 +1,6 @@
 //! The error budgets of `monitoring.slos`.
 
-use language::schema::Slo;
+use gameday_spec::schema::Slo;
 use models::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use language::layout::Layout;
-use language::schema::{HttpMetrics, Monitoring};
-use language::series::{Demand, Source};
-use models::component::Component;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{HttpMetrics, Monitoring};
+use gameday_spec::series::{Demand, Source};
 use models::metric_spec::{Kind, Reading};
 use models::place::Place;
+use models::spec::Component;
 use models::world::{Fact, World};
 use sim_core::rng::hash_name;
 use sim_core::{Draw, RequestRng, Seed, Time};

@@ -3,12 +3,13 @@
 //! A service's replica groups are exported together as one Deployment or DaemonSet. StatefulSets, autoscalers and
 //! disruption budgets are exported per group.
 
-use language::layout::Layout;
-use language::schema::ControllerKind;
-use language::series::{ServiceNames, Source};
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::ControllerKind;
+use gameday_spec::series::{ServiceNames, Source};
 use models::cluster::{ReplicaSetObject, WorkloadObject};
 use models::rollout::Rollout;
-use models::scale::{Autoscaler, Reason};
+use models::scale::Reason;
+use models::spec::Autoscaler;
 
 use super::scrape::{STATUSES, Scrape, Subject, status};
 

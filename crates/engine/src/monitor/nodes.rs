@@ -2,8 +2,8 @@
 
 use std::cell::OnceCell;
 
-use language::schema::{NodePool, Scenario};
-use language::series::{Source, node_name};
+use gameday_spec::schema::{NodePool, Scenario};
+use gameday_spec::series::{Source, node_name};
 use models::cluster::NodeObject;
 use models::schedule::Effect;
 

@@ -6,10 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use models::chaos::{Disruption, FaultId};
+use gameday_spec::layout::Layout;
+use models::chaos::FaultId;
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
+use models::requests::attribution::Kind;
 use models::requests::call::CallId;
 use models::requests::meter::{LatencyCounts, MeterKey, RequestMeter};
 use models::service::{ReplicaId, ServiceId};
@@ -43,7 +44,7 @@ impl Proxy {
             calls: Vec::new(),
             services: vec![Default::default(); layout.scenario.services.len()],
             owners: layout.pods.iter().map(|pods| pods.service).collect(),
-            certificates: faults.map(|fault| matches!(fault.what, Disruption::ExpiredCertificate(_))).collect(),
+            certificates: faults.map(|fault| fault.what.properties().fails_calls_with(Kind::Certificate)).collect(),
             expired: 0,
         }
     }

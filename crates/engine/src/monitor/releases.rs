@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::Layout;
-use language::series::{Demand, Source};
+use gameday_spec::layout::Layout;
+use gameday_spec::series::{Demand, Source};
 use models::cluster::ReleaseId;
 use models::rollout::{Phase, Reason};
 use sim_core::Time;

@@ -7,8 +7,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use gameday_spec::series::{Demand, Output, Part, Source};
 use indexmap::IndexSet;
-use language::series::{Demand, Output, Part, Source};
 use monitoring::memo::{Memo, Mixed};
 
 use super::pods::PodKey;

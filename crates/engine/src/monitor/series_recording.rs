@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use models::world::World;
 use monitoring::promql::Settings;
 use monitoring::watch::Watch;

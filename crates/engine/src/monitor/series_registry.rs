@@ -6,8 +6,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use gameday_spec::series::{Demand, Labeller, Part};
 use indexmap::IndexMap;
-use language::series::{Demand, Labeller, Part};
 use monitoring::memo::Mixed;
 
 use super::scrape::Subject;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use gameday_analysis::metrics::Replication;
 use gameday_analysis::metrics::triggers::incident_overlap::{self, Extent};
 use gameday_analysis::run::replay;
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Scenario;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::results::DegradedPeriod;
 

@@ -7,11 +7,12 @@
 use gameday_analysis::metrics::Replication;
 use gameday_analysis::metrics::triggers::surges::{self, Surge};
 use gameday_analysis::metrics::triggers::{injection_event, pushes_event, release_event};
-use language::layout::Layout;
-use language::schema::{Scenario, Version};
-use models::chaos::{Named, Schedule, Times, Trigger};
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Scenario, Version};
+use models::chaos::{Named, Times};
+use models::spec::{Schedule, Trigger};
 use sim_core::trigger::Event;
-use sim_core::{Ratio, SimDuration, Time};
+use sim_core::{SimDuration, Time};
 
 /// A possible cause of an incident, such as a fault or release, and how to remove it from the scenario.
 pub(super) struct Removable {
@@ -117,7 +118,10 @@ pub(super) fn remove(original: &Scenario, timings: &Timings, removed: &[&Removab
                 Some(action) => scenario.actions[action].when = never(),
             },
             Removal::Release(index) => scenario.releases[*index].when = None,
-            Removal::Defects(index) => remove_defects(&mut scenario.releases[*index].version),
+            Removal::Defects(index) => {
+                let version = &mut scenario.releases[*index].version;
+                *version = Version::bare(version.name.clone());
+            }
             Removal::Pushes(index) => {
                 scenario.pipelines[*index].teams.values_mut().for_each(|team| team.pushes = never());
             }
@@ -125,21 +129,6 @@ pub(super) fn remove(original: &Scenario, timings: &Timings, removed: &[&Removab
         }
     }
     scenario
-}
-
-fn remove_defects(version: &mut Version) {
-    *version = Version {
-        name: std::mem::take(&mut version.name),
-        latency: 1.0,
-        error_rate: Ratio::ZERO,
-        leak: None,
-        crash_after: None,
-        startup: None,
-        under_load: None,
-        bad_keys: Ratio::ZERO,
-        endpoints: Default::default(),
-        migration: None,
-    };
 }
 
 /// If a removed event would have started or ended a fault, schedules that fault at its times from the original run.

@@ -3,9 +3,9 @@
 //! The analysis copies all measurements so far, so the page requests it less often than a [view](Session::view).
 
 use gameday_analysis::metrics::{self, Replication};
-use language::layout::Layout;
-use language::schema::Scenario;
-use language::text::key;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::key;
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;

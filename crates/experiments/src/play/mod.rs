@@ -18,9 +18,9 @@ mod time_seeking;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use language::Loaded;
-use language::inputs::Inputs;
-use language::text::{Code, Diagnostic, Diagnostics, Source};
+use gameday_spec::Loaded;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::text::{Code, Diagnostic, Diagnostics, Source};
 pub use scenario_edits::{Change, List};
 use serde::Deserialize;
 use sim_core::{SimDuration, Time};

@@ -1,7 +1,7 @@
 //! Interactive actions as edits of the scenario text. The edited scenario is validated afterwards, like any other.
 
-use language::layout::Layout;
-use language::text::{Code, Diagnostic, Source};
+use gameday_spec::layout::Layout;
+use gameday_spec::text::{Code, Diagnostic, Source};
 use serde::Deserialize;
 use sim_core::Time;
 

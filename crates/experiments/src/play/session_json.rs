@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use gameday_analysis::{metrics, run};
 use gameday_engine::measure::{Calls, Measure};
-use language::layout::{Caller, Layout};
-use language::schema::{Scenario, Service, Step, walk};
-use language::text::{Outline, key};
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::schema::{Scenario, Service, Step, walk};
+use gameday_spec::text::{Outline, key};
 use models::requests::attribution::Part;
 use models::world::World;
 use serde_json::{Value, json};
@@ -144,8 +144,9 @@ fn steps(name: &str, service: &Service) -> Vec<Value> {
             }
             for (index, call) in step.calls().iter().enumerate() {
                 let at = if step.calls().len() == 1 { at.to_owned() } else { step.path_of_call(at, index) };
-                found
-                    .push(json!({ "to": path("services", language::schema::split_reference(&call.to).0), "path": at }));
+                found.push(
+                    json!({ "to": path("services", gameday_spec::schema::split_reference(&call.to).0), "path": at }),
+                );
             }
         });
     }

@@ -1,10 +1,10 @@
 //! Suggests a fix for each scorecard finding: a `--set` override if one override is enough, and otherwise a description
 //! of the change.
 
-use language::layout::Caller;
-use language::schema::{Scenario, Step, split_reference, walk};
-use language::text::key;
-use models::policy::CallPolicy;
+use gameday_spec::layout::Caller;
+use gameday_spec::schema::{Scenario, Step, split_reference, walk};
+use gameday_spec::text::key;
+use models::spec::CallPolicy;
 
 use super::goodput::name;
 

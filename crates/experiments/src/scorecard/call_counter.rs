@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::{Caller, Layout};
-use language::schema::{LIMIT_DEFAULT, Scenario};
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::schema::{LIMIT_DEFAULT, Scenario};
 use models::outcome::Outcome;
 use models::requests::call::CallId;
 use models::service::ServiceId;

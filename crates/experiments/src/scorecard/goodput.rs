@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use language::layout::Caller;
-use language::schema::{Scenario, walk};
+use gameday_spec::layout::Caller;
+use gameday_spec::schema::{Scenario, walk};
 
 use super::call_counter::{Calls, TrialPhase, TrialStats};
 use super::trial::{TrialFault, Trials};
@@ -81,7 +81,7 @@ impl Trials<'_> {
             };
             walk("", &self.scenario.services[service].endpoints[endpoint], &mut |_, step| {
                 open.extend(step.calls().iter().map(|call| call.to.as_str()));
-                if let language::schema::Step::Use(usage) = step {
+                if let gameday_spec::schema::Step::Use(usage) = step {
                     let component = self.scenario.components.get(&usage.of);
                     open.extend(component.iter().flat_map(|component| component.calls()).map(|(_, to)| to));
                 }

@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::{Assessment, UNSCORED};
 use gameday_analysis::run::observe;
-use language::Loaded;
-use language::schema::During;
+use gameday_spec::Loaded;
+use gameday_spec::schema::During;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, Results, Score, Verdict};

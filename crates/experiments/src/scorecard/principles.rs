@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use language::layout::Caller;
-use language::text::key;
+use gameday_spec::layout::Caller;
+use gameday_spec::text::key;
 use sim_core::results::{Mark, Results, Score};
 use sim_core::{SimDuration, metric};
 

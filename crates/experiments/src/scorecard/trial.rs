@@ -2,13 +2,14 @@
 //!
 //! The scenario's own faults, releases and operator actions are removed, so any difference is due to the trial.
 
-use language::layout::{Caller, each_call};
-use language::schema::{During, Fault, Scenario, Target};
-use language::text::{self, Source, key};
-use language::{Loaded, validate};
-use models::chaos::{At, Disruption, ExpiredCertificate, Flush, LoseMembers, LoseZone, Schedule};
-use models::component::Component;
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::{During, Fault, Scenario, Target};
+use gameday_spec::text::{self, Source};
+use gameday_spec::{Loaded, validate};
+use models::chaos::{At, ExpiredCertificate, Flush, LoseMembers, LoseZone};
 use models::service::ServiceId;
+use models::spec::Component;
+use models::spec::{Disruption, Schedule};
 use sim_core::SimDuration;
 use sim_core::order::Order;
 
@@ -146,7 +147,6 @@ impl TrialFault {
             for (name, workload) in &loaded.scenario.workloads {
                 for copy in 1..OVERLOAD_FACTOR {
                     let flood = format!("{name} (flood {copy})");
-                    inputs.extensions.copy(&format!("workloads.{}", key(name)), &format!("workloads.{}", key(&flood)));
                     scenario.workloads.insert(flood, workload.clone());
                 }
             }
@@ -163,6 +163,7 @@ impl TrialFault {
                 lasts,
                 until: None,
                 status: None,
+                whole: false,
             });
         }
         if let Some((drill, service)) = self.drill(scenario).zip(self.service()) {

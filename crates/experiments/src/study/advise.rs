@@ -25,15 +25,13 @@ mod report;
 mod runner;
 mod suspect_services;
 
-use std::cell::OnceCell;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::report::{Report, report};
 use gameday_analysis::run::Run;
-use language::Loaded;
-use language::schema::Scenario;
-use language::text::Diagnostics;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
 use sim_core::results::Results;
 
 use self::candidate_search::CandidateSearch;
@@ -48,8 +46,6 @@ pub use self::report::{
 use self::runner::Runner;
 use super::definition::Request;
 use super::execute::Work;
-use super::prepare::{Prepared, Study};
-use super::varied_parameters::Factor;
 
 /// The default budget of `gameday advise`, in simulation events. Simulating this many takes a few minutes on two cores.
 const EVENTS: u64 = 1_500_000_000;
@@ -59,35 +55,10 @@ const FIRST_MAX: u64 = 10;
 pub const INDIFFERENCE: f64 = 0.05;
 
 impl Request {
-    /// Lists the [`candidates`](Request::candidates), loads them all, and omits those that are rejected.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`candidates`](Request::candidates).
-    pub fn advisable(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
-        let mut candidates = self.candidates(own, stop)?;
-        candidates.load_all(stop);
-        Ok(Study { plan: candidates.configs.plan, configurations: candidates.configs.configurations }.into())
-    }
-
-    /// Tests and ranks the candidates like [`recommend`](Request::recommend), but with a fixed budget, and returns only
-    /// the ranking. `runs` is called once with the default number of runs, and returns the budget.
-    ///
-    /// # Errors
-    ///
-    /// If the store cannot be written.
-    pub fn advise(&self, prepared: Prepared, work: &Work<'_>, runs: &dyn Fn(u64) -> u64) -> io::Result<Option<Advice>> {
-        let candidates = Candidates::new(prepared.into(), self);
-        let budget = OnceCell::new();
-        Ok(self
-            .recommend(candidates, work, &|default, _| *budget.get_or_init(|| runs(default)))?
-            .map(|recommendation| recommendation.advice))
-    }
-
     /// Diagnoses the scenario, tests the candidates and ranks those that are safe and help. Returns `None` if `work`
     /// was stopped before the baseline was complete.
     ///
-    /// `work` supplies the store, the progress receiver and the stop flag. Its plan and scenarios are ignored.
+    /// `work` supplies the store, the progress receiver and the stop flag. Its plan is ignored.
     ///
     /// The callback `runs(default, spent)` returns the total budget in runs, excluding the diagnosis. It receives the
     /// default budget and the number of runs so far. It is called after the first run, and then periodically.

@@ -10,8 +10,8 @@ use std::sync::{Arc, OnceLock};
 
 use gameday_analysis::Template;
 use gameday_analysis::cell::Fingerprint;
-use language::Loaded;
-use language::text::Diagnostics;
+use gameday_spec::Loaded;
+use gameday_spec::text::Diagnostics;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use sim_core::SimDuration;
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use gameday_analysis::built_in;
+use gameday_spec::text::{self, Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
 use indexmap::IndexMap;
-use language::text::{self, Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
 use ron::value::RawValue;
 use serde::Deserialize;
 

@@ -14,7 +14,7 @@ use gameday_analysis::assessment::{Assessment, Evidence, assess_stored};
 use gameday_analysis::cell::{CellName, Fingerprint, strip_checksum, with_checksum};
 use gameday_analysis::metrics::over_replications;
 use gameday_analysis::record::{self, RunRecord};
-use language::Loaded;
+use gameday_spec::Loaded;
 use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 
@@ -45,9 +45,6 @@ impl Share {
 pub struct Work<'a> {
     /// The plan to execute.
     pub plan: &'a Plan,
-    /// The scenario of each configuration in the plan, which [`run`](Work::run) simulates. If empty, only stored
-    /// results are used.
-    pub scenarios: &'a [Loaded],
     /// The store for finished replications.
     pub store: &'a dyn Store,
     /// The receiver of progress reports.
@@ -120,16 +117,7 @@ impl Record for Vec<Sample> {
 }
 
 impl Work<'_> {
-    /// Runs this process's shard of the plan.
-    ///
-    /// # Errors
-    ///
-    /// If the store cannot be written.
-    pub fn run(&self) -> io::Result<Finished> {
-        self.run_on(&self.scenarios.to_vec().into())
-    }
-
-    /// Runs this process's shard of the plan, using `configurations` in place of [`scenarios`](Work::scenarios).
+    /// Runs this process's shard of the plan. Without `configurations`, only stored results are used.
     ///
     /// # Errors
     ///

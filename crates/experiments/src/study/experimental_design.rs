@@ -28,7 +28,7 @@ impl DesignError {
     /// The path of the invalid setting in the study file.
     pub(super) fn path(&self) -> String {
         match self {
-            DesignError::MissingSteps { factor } => format!("factors.{}", language::text::key(factor)),
+            DesignError::MissingSteps { factor } => format!("factors.{}", gameday_spec::text::key(factor)),
             _ => "design".to_owned(),
         }
     }

@@ -12,9 +12,9 @@ use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 use gameday_analysis::metrics;
 use gameday_analysis::metrics::harm::SUBJECT_KIND;
 use gameday_analysis::record::{self, RunRecord};
-use language::Loaded;
-use language::inputs::Inputs;
-use language::schema::{Expect, Scenario};
+use gameday_spec::AsLoaded;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::{Expect, Scenario};
 use serde::Serialize;
 use sim_core::condition::Condition;
 use sim_core::harm::Harm;
@@ -113,13 +113,14 @@ impl Observed {
     ///
     /// If the store cannot be written.
     pub fn simulate(
-        (loaded, point): (&Loaded, Fingerprint),
+        (loaded, point): (&impl AsLoaded, Fingerprint),
         checks: &[Expect],
         replications: u32,
         store: &dyn Store,
         progress: &dyn Progress,
         stop: &AtomicBool,
     ) -> io::Result<Option<Observed>> {
+        let loaded = &*loaded.as_loaded();
         let mut judged = loaded.clone();
         judged.scenario.expect = applicable_with(&loaded.scenario, &loaded.inputs, checks);
         let store = if judged.scenario.expect == loaded.scenario.expect { store } else { &() };

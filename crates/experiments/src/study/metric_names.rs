@@ -2,7 +2,7 @@
 //! with a required precision.
 
 use gameday_analysis::metrics::Catalogue;
-use language::text::{Code, Diagnostics};
+use gameday_spec::text::{Code, Diagnostics};
 use sim_core::metric_value::{Attention, Metric};
 
 use super::definition::Request;

@@ -8,6 +8,9 @@
 //! All points see identical traffic (common random numbers): a given replication has the same seed at every point, so
 //! differences are paired. Each replication at a point is a [`Cell`]. Cells are independent, named by their content and
 //! kept in a [`Store`], so a study can be stopped, sharded and resumed without changing its results.
+//!
+//! A study has no digest: its cells run in any order, each is reproducible, and the analysis reads them in the order of
+//! the plan. It keeps one value per replication instead of pooling them, because it compares pairs.
 
 mod advise;
 mod analyse;
@@ -45,22 +48,13 @@ pub use gameday_analysis::Progress;
 pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
-pub use prepare::{Prepared, Study};
+pub use prepare::Study;
 #[doc(hidden)]
 pub use replica_counts::with_replicas;
 pub use stored_mean_comparison::Summary;
 #[doc(hidden)]
 pub use study_assessment::{Answer, StudyAssessment};
 pub use timelines::variants;
-pub use tune::{Search, Tuned, tune, tune_and_assess, tune_on};
+pub use tune::{Search, Tuned, tune_and_assess};
 pub use varied_parameters::{Factor, Level, split_outside};
 pub use work_sharing::{Claim, ClaimResult, Record, Store, gather, once};
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ClaimResult`")]
-pub use self::ClaimResult as Got;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Mitigation`")]
-pub use self::Mitigation as Cure;
-#[doc(hidden)]
-pub use self::Record as Piece;

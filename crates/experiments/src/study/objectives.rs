@@ -1,7 +1,7 @@
 //! Parses the goal and the limits of a study, such as `min cost` and `p99 < 250ms`.
 
 use gameday_analysis::metrics::{Catalogue, NameError};
-use language::schema::Bound;
+use gameday_spec::schema::Bound;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Metric;
 

@@ -1,18 +1,17 @@
 //! Turns a study request into a plan: loads and validates the scenario of every configuration (point), and resolves
 //! metric names.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::metrics::catalogue;
 use gameday_analysis::{Template, run};
+use gameday_spec::Loaded;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{During, LIMIT_DEFAULT, Scenario};
+use gameday_spec::text::{Code, Diagnostics};
 use indexmap::IndexMap;
-use language::Loaded;
-use language::layout::Layout;
-use language::schema::{During, LIMIT_DEFAULT, Scenario};
-use language::text::{Code, Diagnostics};
 use sim_core::metric_value::Metric;
 use sim_core::stats::mser;
 use sim_core::{SimDuration, metric};
@@ -25,36 +24,13 @@ use super::file_options::{Design, WarmUp};
 use super::plan::{Plan, PlannedPoint};
 use super::varied_parameters::{self, Level};
 
-/// A study plan, with the loaded scenario of each configuration that it compares.
+/// A study plan, with the scenario of each configuration. The scenarios need not all be in memory.
 #[derive(Clone, Debug)]
-pub struct Prepared {
-    /// The configurations to run and the metrics to report.
-    pub plan: Plan,
-    /// The scenario of each configuration in the plan.
-    pub scenarios: Vec<Loaded>,
-}
-
-/// A study plan, with the scenario of each configuration. Unlike in [`Prepared`], the scenarios need not all be in
-/// memory.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Study {
     /// The configurations to run and the metrics to report.
     pub plan: Plan,
     /// The scenario of each configuration in the plan.
     pub configurations: Configurations,
-}
-
-impl From<Study> for Prepared {
-    fn from(Study { plan, configurations }: Study) -> Prepared {
-        Prepared { plan, scenarios: configurations.iter().map(Cow::into_owned).collect() }
-    }
-}
-
-impl From<Prepared> for Study {
-    fn from(Prepared { plan, scenarios }: Prepared) -> Study {
-        Study { plan, configurations: scenarios.into() }
-    }
 }
 
 /// A configuration's label, and its value for each setting that the study varies.
@@ -96,19 +72,9 @@ impl Request {
         self.study_until(Stops { runs: stop, all: stop })
     }
 
-    /// Prepares the study like [`study`](Request::study), but keeps every scenario in memory. `stop` interrupts only
-    /// warm-up detection.
-    ///
-    /// # Errors
-    ///
-    /// Returns every error in the study or in the scenario of one of its points.
-    pub fn prepare(&self, stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
-        self.whole_study(stop).map(Prepared::from)
-    }
-
     /// Prepares the study like [`study`](Request::study), but always completes. `stop` interrupts only warm-up
     /// detection.
-    pub(super) fn whole_study(&self, stop: &AtomicBool) -> Result<Study, Diagnostics> {
+    pub fn whole_study(&self, stop: &AtomicBool) -> Result<Study, Diagnostics> {
         Ok(self
             .study_until(Stops { runs: stop, all: &AtomicBool::new(false) })?
             .expect("the flag that stops the study is never set"))

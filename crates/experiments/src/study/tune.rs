@@ -64,32 +64,7 @@ pub struct Tuned {
 
 /// Finds the point that is best by the plan's goal and meets its limits. Returns `None` if the work was stopped or
 /// replications are missing.
-///
-/// # Errors
-///
-/// If the store cannot be written.
-///
-/// # Panics
-///
-/// If the plan has no goal.
-pub fn tune(work: &Work<'_>, search: &Search) -> io::Result<Option<Tuned>> {
-    tune_on(work, &work.scenarios.to_vec().into(), search)
-}
-
-/// Finds the best point like [`tune`], using `configurations` in place of [`Work::scenarios`].
-///
-/// # Errors
-///
-/// If the store cannot be written.
-///
-/// # Panics
-///
-/// If the plan has no goal.
-pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search) -> io::Result<Option<Tuned>> {
-    Ok(tune_and_assess(work, configurations, search)?.map(|(tuned, _)| tuned))
-}
-
-/// Finds the best point like [`tune_on`], and also returns the verdict on it.
+/// The result includes the verdict on that point.
 ///
 /// # Errors
 ///

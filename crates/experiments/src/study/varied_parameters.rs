@@ -1,6 +1,6 @@
 //! Factors: the parameters that a study varies, and their values.
 
-use language::text::{Outline, did_you_mean};
+use gameday_spec::text::{Outline, did_you_mean};
 use ron::value::RawValue;
 use serde::{Deserialize, Serialize};
 use sim_core::study;
@@ -192,7 +192,7 @@ pub fn split_outside(text: &str, separator: char) -> Vec<&str> {
     let mut pieces = Vec::new();
     let mut begin = 0;
     let mut depth = 0_i32;
-    for (at, c) in language::text::outside_quotes(text) {
+    for (at, c) in gameday_spec::text::outside_quotes(text) {
         match c {
             '(' | '[' | '{' => depth += 1,
             ')' | ']' | '}' => depth -= 1,

@@ -2,7 +2,6 @@
 
 mod play_sessions;
 mod scorecard;
-mod studies;
 mod trigger_confirmation;
 
 use gameday_test_support as support;

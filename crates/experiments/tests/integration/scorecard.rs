@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use language::Loaded;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use sim_core::results::{Mark, Score};
 
 /// A shop that violates every resilience principle.

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use gameday_experiments::confirm::{RUNS_MAX, confirm, without};
 use gameday_experiments::study::Progress;
-use language::Loaded;
-use language::schema::Scenario;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::Source;
 use models::world::{Event, Fact, World};
 use rayon::prelude::*;
 use sim_core::digest::Digest;

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 pub(crate) use gameday_test_support::{fixtures, incident_scenarios, simulate};
 use import::{Draft, File, Omission};
-use language::Loaded;
-use language::text::Source;
 use sim_core::results::Results;
 
 /// An imported scenario.

@@ -1,64 +1,99 @@
-//! Schema of `faults` and `steady_state`: fault injection, target selection and steady-state checks.
+//! The released forms of faults, operator actions and their targets.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use models::chaos::operator::Act;
+use gameday_algorithms::released::without_loss;
+use gameday_algorithms::{delegate_to_internal, released_default, released_struct};
+use gameday_spec::schema::{self as internal, NameOrNumber};
+use models::chaos::operator::{Act, OperatorAction};
 use models::chaos::{Disruption, Schedule, Settings, Trigger};
+use models::gitops::ChangeRoute;
 use models::schedule::Labels;
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
 
-use super::{Scenario, Service};
+use super::Scenario;
+use crate::text::{Code, Diagnostic, Source};
 
-/// A fault to inject: its type, target, schedule and duration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Fault {
-    /// Name of the fault in results and in triggers that refer to it. If omitted, the name is built from the fault type
-    /// and its target.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub name: Option<String>,
-    /// The type of fault and its settings.
-    pub what: Disruption,
-    /// The pods, nodes or traffic that the fault affects. If omitted, it affects all of them.
-    #[serde(default)]
-    pub target: Target,
-    /// For network faults, the source of the affected traffic; `target` is its destination. If omitted, traffic from
-    /// every source is affected.
-    #[serde(default)]
-    pub from: Target,
-    /// When the fault is injected: at fixed times, periodically, at random or on an event.
-    pub when: Schedule,
-    /// Duration of each injection, after which the fault is cleared. If omitted, it is never cleared.
-    pub lasts: Option<SimDuration>,
-    /// Condition that clears the fault before `lasts` elapses. Default: none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until: Option<Trigger>,
-    /// HTTP status of the errors that `Errors`, `BrownOut` or `Script` injects: 429, or from 500 to 599. Default: the
-    /// service's `statuses.error`. Upstream: Istio `fault.abort.httpStatus`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub status: Option<u16>,
+released_struct! {
+    /// A fault to inject: its type, target, schedule and duration.
+    Fault => internal::Fault {
+        name: Option<String>,
+        lasts: Option<SimDuration>,
+        status: Option<u16>,
+    }
+    converted {
+        what: Disruption,
+        target: Target,
+        from: Target,
+        when: Schedule,
+        until: Option<Trigger>,
+    }
+    added { whole: false }
 }
 
 impl Fault {
-    /// The fault's `name`, or else a generated title such as "LoseNodes europe".
-    pub fn title(&self) -> String {
-        if let Some(name) = &self.name {
-            return name.clone();
-        }
-        let what = match &self.what {
-            Disruption::Reclaim(notice) => format!("Reclaim after {}", notice.0),
-            what => what.name().to_owned(),
-        };
-        match (self.from.describe(), self.target.describe()) {
-            (None, None) => what,
-            (None, Some(to)) => format!("{what} {to}"),
-            (Some(from), None) => format!("{what} from {from}"),
-            (Some(from), Some(to)) => format!("{what} from {from} to {to}"),
-        }
+    delegate_to_internal! {
+        /// The fault's `name`, or else a generated title such as "LoseNodes europe".
+        pub fn title(&self) -> String;
     }
+
+    /// Parses a fault without validating it.
+    ///
+    /// # Errors
+    ///
+    /// The first syntax or type error, or a setting that has no field in these types.
+    pub fn from_source(source: &Source) -> Result<Fault, Diagnostic> {
+        let fault = internal::Fault::from_source(source)?;
+        without_loss(&fault).map_err(|message| Diagnostic::new(Code::UnknownField, source.name(), message))
+    }
+}
+
+released_struct! {
+    /// An operator action: a manual intervention during the run.
+    Action => internal::Action {
+        name: Option<String>,
+        takes: Distribution,
+        lasts: Option<SimDuration>,
+        via: Option<ChangeRoute>,
+    }
+    converted {
+        deed: OperatorAction,
+        target: Target,
+        when: Schedule,
+        until: Option<Trigger>,
+    }
+}
+
+released_struct! {
+    /// Selects the pods, nodes or traffic that a fault or operator action affects.
+    Target => internal::Target {
+        service: Option<String>,
+        labels: Labels,
+        version: Option<String>,
+        pod: Option<u32>,
+        workload: Option<String>,
+        component: Option<String>,
+        region: Option<String>,
+        pool: Option<String>,
+        count: Option<u32>,
+        percent: Option<Ratio>,
+        container: Option<String>,
+    }
+    adapted {
+        zone: Option<u16> => (by_number, number),
+        node: Option<u32> => (by_number, number),
+    }
+    added { ..Default::default() }
+}
+
+released_default!(Target);
+
+fn by_number<N: Copy>(number: &Option<N>) -> Option<NameOrNumber<N>> {
+    number.map(NameOrNumber::Number)
+}
+
+fn number<N: Copy + std::fmt::Display>(place: &Option<NameOrNumber<N>>) -> Option<N> {
+    place.as_ref()?.number()
 }
 
 /// The fields that faults and operator actions share.
@@ -126,145 +161,5 @@ impl Scenario {
     #[doc(hidden)]
     pub fn strikes(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
         self.injections()
-    }
-
-    /// Returns the region of a remote component. This is the region in its `location`, or else the first region with a
-    /// service that uses the component. Returns `None` if the component is not remote, or the scenario has no regions.
-    pub fn region_of_component(&self, name: &str) -> Option<&str> {
-        let named = self.components.get(name)?.location()?.region.as_deref();
-        if named.is_some() || self.regions.len() < 2 {
-            return named.or(self.regions.keys().next().map(String::as_str));
-        }
-        let is_user =
-            |service: &&Service| service.endpoints.values().any(|steps| self.uses(steps, name).next().is_some());
-        let used: Vec<&str> = self.services.values().filter(is_user).flat_map(|user| self.regions_with(user)).collect();
-        self.regions.keys().map(String::as_str).find(|region| used.is_empty() || used.contains(region))
-    }
-
-    /// The titles of all faults, followed by those of all operator actions. Duplicate generated titles are numbered:
-    /// "Crash shop", "Crash shop (2)".
-    pub(crate) fn fault_titles(&self) -> Vec<String> {
-        let faults = self.faults.iter().map(|fault| (fault.title(), fault.name.is_some()));
-        let actions = self.actions.iter().map(|action| (action.title(), action.name.is_some()));
-        let mut titles: Vec<String> = Vec::with_capacity(self.faults.len() + self.actions.len());
-        // Count titles in a map to avoid a quadratic search, since there may be thousands of faults.
-        let mut given: BTreeMap<String, u32> = BTreeMap::new();
-        for (title, is_named) in faults.chain(actions) {
-            let times = given.entry(title.clone()).or_default();
-            *times += 1;
-            let again = !is_named && *times > 1;
-            titles.push(if again { format!("{title} ({times})") } else { title });
-        }
-        titles
-    }
-}
-
-/// Selects the pods, nodes or traffic that a fault or operator action affects. All given conditions must match; an
-/// empty target selects everything.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Target {
-    /// Selects the pods of this service and the nodes that they run on. Default: any service.
-    pub service: Option<String>,
-    /// Label selector: selects pods that have all these labels. A pod has the labels in `pod.labels`, and `app` set to
-    /// its service's name. Default: any labels.
-    pub labels: Labels,
-    /// Selects the pods of this version: the service's initial version, or one from `releases`. Default: any version.
-    pub version: Option<String>,
-    /// Selects one pod by its number, such as 3 for "shop-3" in the output file `healing.csv`. Default: any pod.
-    pub pod: Option<u32>,
-    /// Selects the clients of this workload, for network faults. Default: any workload.
-    pub workload: Option<String>,
-    /// Selects a component's servers (for a broker, shared cache or shared lock) or its members (for a store, starting
-    /// with the leader). Default: no component.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub component: Option<String>,
-    /// Restricts the selection to this region. Default: any region.
-    pub region: Option<String>,
-    /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0,
-    /// and can be given by their `zone_names`. Default: any zone.
-    pub zone: Option<u16>,
-    /// Restricts the selection to this node pool. Default: any pool.
-    pub pool: Option<String>,
-    /// Selects one node by its name or its number, as shown in the output file `healing.csv`. Default: any node.
-    pub node: Option<u32>,
-    /// Number of matching targets to pick at random (the blast radius). Default: all of them.
-    pub count: Option<u32>,
-    /// Percentage of matching targets to pick at random, rounded up. Default: all of them.
-    pub percent: Option<Ratio>,
-    /// The container to affect in the selected pods of `service`, for Crash, Slow, CpuStress and MemoryStress. Default:
-    /// the main container.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub container: Option<String>,
-}
-
-impl Target {
-    /// A short description, such as "2 of shop europe". `None` for an empty target.
-    pub(crate) fn describe(&self) -> Option<String> {
-        let Target {
-            service,
-            labels,
-            version,
-            pod,
-            workload,
-            component,
-            region,
-            zone,
-            pool,
-            node,
-            count,
-            percent,
-            container,
-        } = self;
-        let drawn = count.is_some() || percent.is_some();
-        let anywhere = Target { count: None, percent: None, ..self.clone() } == Target::default();
-        let pairs = labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",");
-        let parts = [
-            count.map(|count| format!("{count} of")),
-            percent.map(|percent| format!("{percent} of")),
-            workload.clone(),
-            component.clone(),
-            service.clone(),
-            (!labels.is_empty()).then_some(pairs),
-            version.clone(),
-            pod.map(|pod| format!("pod {pod}")),
-            container.as_ref().map(|container| format!("container {container}")),
-            pool.clone(),
-            node.map(|node| format!("node {node}")),
-            region.clone(),
-            zone.map(|zone| format!("zone {zone}")),
-            (drawn && anywhere).then(|| "all".to_owned()),
-        ];
-        let parts: Vec<String> = parts.into_iter().flatten().collect();
-        (!parts.is_empty()).then(|| parts.join(" "))
-    }
-}
-
-/// A steady-state hypothesis: a condition that is checked throughout the run. It sets either a minimum success rate for
-/// a workload, or a minimum number of ready replicas for a service.
-///
-/// Limitations: a failure is attributed to the active injections, or else to the last one that ended less than 1min
-/// earlier. An injection counts as undetected if the check was already failing.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct SteadyState {
-    /// The workload whose requests are checked. Set either this and `good`, or `service` and `ready`.
-    pub workload: Option<String>,
-    /// Minimum percentage of good requests among those that completed within `window`. Used with `workload`.
-    pub good: Option<Ratio>,
-    /// Latency threshold: a good request succeeds within this time. If omitted, every successful request is good.
-    pub within: Option<SimDuration>,
-    /// Length of the sliding window over which `good` is measured. Default: 10s.
-    pub window: Option<SimDuration>,
-    /// The service whose replicas are checked. Set either this and `ready`, or `workload` and `good`.
-    pub service: Option<String>,
-    /// Minimum number of ready replicas. Used with `service`.
-    pub ready: Option<u32>,
-}
-
-impl SteadyState {
-    /// The length of the sliding window.
-    pub fn window(&self) -> SimDuration {
-        self.window.unwrap_or(SimDuration::from_secs(10))
     }
 }

@@ -1,8 +1,8 @@
 //! Classifies the endpoints of the scenario that calibration starts from, and lists their calls.
 
-use language::schema::{Call, ServiceRole, Step, walk};
-use language::text::key;
-use models::component::Component;
+use gameday_spec::schema::{Call, ServiceRole, Step, walk};
+use gameday_spec::text::key;
+use models::spec::Component;
 
 use super::{Base, service_path};
 
@@ -79,7 +79,7 @@ impl BaseEndpoint<'_> {
 }
 
 pub(super) fn describe<'a>(base: &Base<'a>) -> Vec<Vec<BaseEndpoint<'a>>> {
-    let of_service = |(service, settings): (&'a String, &'a language::schema::Service)| {
+    let of_service = |(service, settings): (&'a String, &'a gameday_spec::schema::Service)| {
         let is_proxy = base.stated_role(service) == Some(ServiceRole::Proxy);
         let endpoint = |(name, steps): (&'a String, &'a Vec<Step>)| {
             let path = format!("{}.endpoints.{}", service_path(service), key(name));
@@ -165,7 +165,7 @@ fn is_structure(base: &Base<'_>, step: &Step) -> bool {
         has_calls |= !inner.calls().is_empty();
         is_special |= match inner {
             Step::Use(usage) => !is_pool(base, &usage.of),
-            Step::Call(call) => call.key != language::schema::Key::Own,
+            Step::Call(call) => call.key != gameday_spec::schema::Key::Own,
             Step::All(_) | Step::Branch(_) | Step::Balance(_) | Step::Mirror(_) | Step::Sleep(_) => false,
             Step::Fallback { .. } | Step::FallbackOn { .. } | Step::Fail(_) | Step::Answer(_) => false,
             _ => true,

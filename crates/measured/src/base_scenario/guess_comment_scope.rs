@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_spec::schema::Step;
+use gameday_spec::text::key;
 use gameday_syntax::tree::Item;
-use language::schema::Step;
-use language::text::key;
 
 use super::{Base, service_path};
 use crate::formatting::listed;

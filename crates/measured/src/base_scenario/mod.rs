@@ -9,10 +9,10 @@ mod service_matching;
 
 use std::ops::Range;
 
+use gameday_spec::schema::{Scenario, Service, ServiceRole};
+use gameday_spec::text::{Diagnostics, Outline, Source, key};
 use gameday_syntax::tree::{Item, Mark, Provenance};
-use language::schema::{Scenario, Service, ServiceRole};
-use language::text::{Diagnostics, Outline, Source, key};
-use models::component::Component;
+use models::spec::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
 use self::guess_comment_scope::SharedLines;

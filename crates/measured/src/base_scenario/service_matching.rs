@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 
 /// An index of service names and aliases: the base scenario's services, followed by services found only in the
 /// telemetry.

@@ -1,6 +1,6 @@
 //! Finds how many messages a consumer processes at once.
 
-use models::component::Component;
+use models::spec::Component;
 
 use super::Subject;
 use super::concurrency_limits::Overlap;

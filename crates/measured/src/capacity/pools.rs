@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use models::component::Component;
+use models::spec::Component;
 use telemetry::traces::{DatabaseAction, Protocol};
 
 use super::Subject;

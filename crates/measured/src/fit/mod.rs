@@ -10,7 +10,7 @@ mod simulate;
 
 use std::path::Path;
 
-use language::text::{Diagnostics, Source};
+use gameday_spec::text::{Diagnostics, Source};
 
 pub(crate) use self::simulate::{Simulated, Simulation, simulate};
 use crate::base_scenario::Base;
@@ -42,7 +42,7 @@ pub(crate) fn fit(
     model: &mut Model,
     folder: &Path,
     on_run: &dyn Fn(),
-) -> Result<(language::Loaded, Option<Simulation>), Diagnostics> {
+) -> Result<(gameday_spec::Loaded, Option<Simulation>), Diagnostics> {
     let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
     let mut steps = vec![endpoint_times::Step::default(); model.endpoints.len()];
     let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();

@@ -5,8 +5,8 @@
 
 mod recorded_totals;
 
-use language::Loaded;
-use language::schema::{ServiceRole, Step};
+use gameday_spec::Loaded;
+use gameday_spec::schema::{ServiceRole, Step};
 use sim_core::SimDuration;
 use telemetry::ServiceName;
 use telemetry::metrics::CpuUsage;

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use language::schema::ServiceRole;
+use gameday_spec::schema::ServiceRole;
 use sim_core::order::Order;
 use telemetry::traces::{DatabaseAction, Kind, Protocol, Span, StoreKind, Traces};
 use telemetry::{Interval, RequestStats, Resolver, ServiceName, Telemetry};

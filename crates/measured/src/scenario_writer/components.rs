@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use language::schema::{Step, walk};
-use models::component::Component;
+use gameday_spec::schema::{Step, walk};
+use models::spec::Component;
 
 use super::Writer;
 use super::patch::Patch;
@@ -166,7 +166,7 @@ impl Writer<'_, '_> {
 
     /// The paths of the `expect` entries marked `// guess` that concern the workload or component named `subject`.
     pub(super) fn guessed_checks(&self, subject: &str) -> Vec<String> {
-        let is_about = |check: &language::schema::Expect| {
+        let is_about = |check: &gameday_spec::schema::Expect| {
             check.slo.as_deref() == Some(subject)
                 || check.metric.as_ref().is_some_and(|metric| metric.starts_with(&format!("{subject}.")))
         };

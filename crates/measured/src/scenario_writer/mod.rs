@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_syntax::tree::one_line;
 
-use language::text::{Diagnostics, Source};
+use gameday_spec::text::{Diagnostics, Source};
 
 use self::patch::Patch;
 use self::ron::{Item, group, quoted};
@@ -45,7 +45,7 @@ pub(crate) fn scenario(base: &Base<'_>, model: &Model, validation: Option<&Valid
         patch.put("calibration", record(model, validation));
     }
     crate::background_cpu::add(patch.scenario(), model);
-    language::unknown_values::place_on_host(patch.scenario());
+    gameday_spec::unknown_values::place_on_host(patch.scenario());
     patch.apply()
 }
 
@@ -197,7 +197,7 @@ impl Writer<'_, '_> {
         }
         for component in self.base.scenario.components.values() {
             let connect =
-                if let models::component::Component::Pool(pool) = component { pool.connect.as_ref() } else { None };
+                if let models::spec::Component::Pool(pool) = component { pool.connect.as_ref() } else { None };
             connect
                 .and_then(|to| self.base.scenario.resolve(to))
                 .into_iter()

@@ -1,7 +1,7 @@
 //! Writes the steps of an endpoint.
 
-use language::schema::{Step, walk};
-use models::component::Component;
+use gameday_spec::schema::{Step, walk};
+use models::spec::Component;
 
 use super::Writer;
 use super::ron::{Item, group, quoted};

@@ -73,7 +73,7 @@ impl Writer<'_, '_> {
     fn update(
         &self,
         path: &str,
-        own: &language::schema::Workload,
+        own: &gameday_spec::schema::Workload,
         measured: Option<&Workload>,
         patch: &mut Patch<'_, '_>,
     ) {
@@ -81,7 +81,7 @@ impl Writer<'_, '_> {
         if let Some(rate) = measured.and_then(rate).filter(|_| self.base.is_open(&rate_path)) {
             patch.replace(&rate_path, &rate);
         }
-        let weight = |to: &String| format!("{path}.mix.{}", language::text::key(to));
+        let weight = |to: &String| format!("{path}.mix.{}", gameday_spec::text::key(to));
         let is_open = own.mix.len() <= 1
             || self.base.is_open(&format!("{path}.mix"))
             || own.mix.keys().all(|to| self.base.is_open(&weight(to)));

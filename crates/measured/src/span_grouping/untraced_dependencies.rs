@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::schema::ServiceRole;
+use gameday_spec::schema::ServiceRole;
 use telemetry::traces::{DatabaseAction, Kind, Operation, Protocol, StoreKind};
 
 use super::{Call, Cause, Request};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use models::traffic::Arrivals;
+use models::spec::Arrivals;
 use sim_core::Keys;
 use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
 
@@ -102,7 +102,7 @@ pub(crate) fn guessed_keys(base: &Base<'_>) -> u64 {
     counts.find(|keys| *keys <= KEYS_MAX).unwrap_or(KEYS)
 }
 
-fn uniform_keys(workload: &language::schema::Workload) -> Option<u64> {
+fn uniform_keys(workload: &gameday_spec::schema::Workload) -> Option<u64> {
     if let Some(Keys::Uniform { keys }) = workload.keys { Some(keys) } else { None }
 }
 

@@ -4,8 +4,8 @@ mod unmeasured_callees;
 
 use std::collections::BTreeSet;
 
+use gameday_spec::schema::{ServiceRole, Step, walk};
 use gameday_syntax::tree::Item;
-use language::schema::{ServiceRole, Step, walk};
 use telemetry::{Resolver, Telemetry};
 
 use crate::base_scenario::{Base, Role};

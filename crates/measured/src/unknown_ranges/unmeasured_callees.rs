@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::ServiceRole;
 use gameday_syntax::tree::Item;
-use language::layout::{Caller, each_call};
-use language::schema::ServiceRole;
-use models::component::Component;
+use models::spec::Component;
 
 use super::Entry;
 use crate::base_scenario::Base;

@@ -7,10 +7,10 @@ pub(crate) mod narrowing;
 mod replay;
 
 use gameday_analysis::Template;
-use language::Loaded;
-use language::schema::UnknownRange;
-use language::text::Diagnostics;
-use language::unknown_values::assume;
+use gameday_spec::Loaded;
+use gameday_spec::schema::UnknownRange;
+use gameday_spec::text::Diagnostics;
+use gameday_spec::unknown_values::assume;
 use serde::Serialize;
 use sim_core::results::Verdict;
 use telemetry::load_tests::{LoadTest, Request};
@@ -155,7 +155,7 @@ struct Verifier<'a> {
 
 impl Verifier<'_> {
     fn ranges(&self) -> impl Iterator<Item = &UnknownRange> {
-        self.loaded.scenario.open_unknowns(&self.loaded.inputs).into_iter().map(|(_, own)| &own.range)
+        self.loaded.inputs.open_unknowns(&self.loaded.scenario).into_iter().map(|(_, own)| &own.range)
     }
 
     /// Runs the scenario, with some unknowns at `assumed` values. `None` if a run with the estimates had to stop.

@@ -8,8 +8,8 @@
 use std::path::Path;
 
 use gameday_analysis::Template;
-use language::schema::UnknownRange;
-use language::text::{Diagnostics, Source, key};
+use gameday_spec::schema::UnknownRange;
+use gameday_spec::text::{Diagnostics, Source, key};
 use telemetry::load_tests::LoadTest;
 
 use super::{ComparedMetric, FAR, LATENCY_ERRORS_MAX, LATENCY_FLOOR_MS, REQUESTS_MIN, Verifier, replay};
@@ -45,7 +45,7 @@ pub(crate) fn narrow(
     let calm = busiest.and_then(|own| own.observed.latency.as_ref()).filter(|own| !own.samples.is_empty());
     let medians = calm.map(|own| 1e3 * quantile(&own.samples, 0.5)).zip(verifier.measured_latency(0.5));
     let is_alike = model.workloads.len() == 1 && medians.is_some_and(|(calm, tested)| tested >= CHEAPER * calm);
-    let mut unknowns = loaded.scenario.open_unknowns(&loaded.inputs);
+    let mut unknowns = loaded.inputs.open_unknowns(&loaded.scenario);
     // Every comparison already covers this range.
     unknowns.retain(|(_, own)| !matches!(own.range, UnknownRange::ServiceTime { .. }));
     let ranges = Vec::from_iter(unknowns.iter().map(|(_, own)| (&own.range, own.range.values())));

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::run::observe;
-use language::inputs::Inputs;
-use language::layout::Layout;
-use language::schema::Scenario;
-use language::text::key;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::key;
 use models::requests::workload::WorkloadId;
 use models::world::{Fact, World};
 use sim_core::sim::Observer;

@@ -1,7 +1,7 @@
 //! Tests that calibration infers the limits of workers, cores, pools, locks and consumers from a recording at normal
 //! load.
 
-use language::text::Source;
+use gameday_spec::text::Source;
 
 use super::calls::publish;
 use crate::support::fixtures::telemetry::{CLIENT, Servers, combined, counter, database, log, reply, span, traces};

@@ -1,8 +1,8 @@
 //! Tests which parts of an existing scenario are kept by calibration, and which warnings about its load a later run
 //! gives.
 
-use language::text::Source;
-use language::validate::calibration_caveats;
+use gameday_spec::text::Source;
+use gameday_spec::validate::calibration_caveats;
 
 use crate::support::fixtures::telemetry::{CLIENT, CONSUMER, PRODUCER, combined, log, span, traces};
 use crate::support::{Calibrated, EMPTY, SHOP, calibrate, configured, load, near};

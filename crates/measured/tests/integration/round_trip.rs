@@ -7,8 +7,8 @@ use gameday_analysis::run::observe;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;
 use gameday_engine::spans::Spans;
-use language::schema::{Step, walk};
-use language::text::Source;
+use gameday_spec::schema::{Step, walk};
+use gameday_spec::text::Source;
 use measured::Verdict;
 
 use crate::support::{Calibrated, EMPTY, calibrate, load, near};

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::Source;
 pub(crate) use gameday_test_support::fixtures::calibration::{CalibratedRun, SHOP, load, mean_rate, near};
 pub(crate) use gameday_test_support::{fixtures, simulate};
 use import::File;
-use language::schema::Scenario;
-use language::text::Source;
 use measured::{Calibration, Options, Recordings};
 
 use crate::support::fixtures::telemetry::compose;

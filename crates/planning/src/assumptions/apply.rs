@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use gameday_spec::text::key;
 use gameday_syntax::tree::Item;
-use language::text::key;
 
 use super::{Assumed, Assumptions, TRAFFIC, call_policies, match_workloads, rename_workloads};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use gameday_spec::schema::split_reference;
 use gameday_syntax::tree::Item;
-use language::schema::split_reference;
 
 /// If `item` is a call, returns the name of the called service.
 fn callee(item: &Item) -> Option<&str> {

@@ -8,8 +8,8 @@ mod apply;
 mod call_policies;
 mod extract;
 
+use gameday_spec::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 use gameday_syntax::tree::Item;
-use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 
 pub(crate) use self::apply::references_in;
 
@@ -126,7 +126,7 @@ impl Assumptions {
 pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<String> {
     let mix = workload.all("mix").iter().map(|target| target.name.clone());
     mix.chain(workload.get("to").and_then(Item::as_string))
-        .map(|to| language::schema::split_reference(&to).0.to_owned())
+        .map(|to| gameday_spec::schema::split_reference(&to).0.to_owned())
         .collect()
 }
 

@@ -3,8 +3,8 @@
 //! If `app2` joins `app1` behind nginx, the loss of `app2` is compared with the loss of `app1` in the old version.
 //! Compared with no fault at all, every added backend would be a regression.
 
-use language::layout::{Caller, each_call};
-use language::schema::{Scenario, Step, split_reference, walk};
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::{Scenario, Step, split_reference, walk};
 
 /// The old backend that shares all calls to the service `name`, if only the new version calls that service.
 pub(super) fn peer(name: &str, [old, new]: [&Scenario; 2]) -> Option<String> {

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_spec::text::Diagnostics;
 use import::changes::Action;
 use import::layout::{IS_TEMPLATE, Snapshot};
-use language::text::Diagnostics;
 
 use super::independent_groups::LeftOut;
 use super::regression_attribution::IntermediateVersions;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use gameday_analysis::assessment::{Assessment, assess};
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::rng::mix;

@@ -8,11 +8,11 @@ use std::io::Read;
 use std::path;
 
 use gameday_analysis::built_in;
+use gameday_spec::inputs::Inputs;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::Source;
 use gameday_syntax::tree::Item;
 use import::changes::{Action, Change};
-use language::inputs::Inputs;
-use language::schema::Scenario;
-use language::text::Source;
 
 use super::{Case, Side};
 
@@ -54,7 +54,7 @@ pub(super) fn names(case: &Case<'_>, side: &Side) -> BTreeSet<String> {
         if let Some(assumptions) = case.assumptions {
             source = Source::new("", assumptions.apply(&source).ok()?.text);
         }
-        Scenario::without_extensions(&source.set_all(case.overrides).ok()?).ok()
+        Scenario::from_source(&source.set_all(case.overrides).ok()?).ok()
     };
     scenario().map(|scenario| Inputs::files(&scenario)).unwrap_or_default()
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use gameday_experiments::drills::{self, FAULT, Injection, OldPods, Part, STALL};
+use gameday_spec::Loaded;
+use gameday_spec::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
+use gameday_spec::text::{self, key};
 use gameday_syntax::tree::Item;
-use language::Loaded;
-use language::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
-use language::text::{self, key};
 use models::traffic::Profile;
 use sim_core::{SimDuration, Time};
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use gameday_spec::guessed_unknowns::{GuessedQuantity, startup_limit, startup_range};
+use gameday_spec::schema::{LIMIT_DEFAULT, Scenario, Service, Unknown, UnknownRange};
 use gameday_syntax::tree::Item;
-use language::guessed_unknowns::{GuessedQuantity, startup_limit, startup_range};
-use language::schema::{LIMIT_DEFAULT, Scenario, Service, Unknown, UnknownRange};
 use sim_core::SimDuration;
 
 use super::drill::CRASH_AFTER;
@@ -232,8 +232,8 @@ pub(super) fn unknowns(sides: [&Candidate; 2]) -> BTreeMap<String, Unknown> {
     let mut all = BTreeMap::new();
     for loaded in [old, new] {
         let mut inputs = loaded.inputs.clone();
-        inputs.extensions.trust_guesses();
-        all.extend(loaded.scenario.open_unknowns(&inputs).into_iter().map(|(name, own)| (name.clone(), own.clone())));
+        inputs.guessed_unknowns.clear();
+        all.extend(inputs.open_unknowns(&loaded.scenario).into_iter().map(|(name, own)| (name.clone(), own.clone())));
     }
     let value = |loaded, path: &str| crate::guessed_values::tree(loaded).find(path).map(Item::compact);
     let is_changed = |own: &Unknown| matches!(&own.range, UnknownRange::Setting { path, .. } if value(old, path) != value(new, path));

@@ -5,6 +5,9 @@
 //! scenario_versions ──▶ shared_conditions ──▶ scope ──▶ drill, traffic_surge_size ──▶ comparison (harm_metrics)
 //!     ──▶ regression_attribution ──▶ trade_offs ──▶ sensitivity (guess_ranges) ──▶ verdict
 //! ```
+//!
+//! Both versions get the same traffic and guesses. Every shortcut asks `takes_shortcuts`, so that a test can compare
+//! the results with and without it.
 
 mod added_backends;
 #[doc(hidden)]

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_spec::schema::split_reference;
 use gameday_syntax::tree::Item;
-use language::schema::split_reference;
 
 use crate::assumptions::{Assumptions, references_in};
 

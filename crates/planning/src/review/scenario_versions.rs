@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use gameday_spec::text::{Diagnostics, Source, key};
 use gameday_syntax::tree::Item;
 use import::changes::{Action, Change, Comparison};
 use import::layout::Snapshot;
 use import::summary::Position;
 use import::{ImportError, Location, Omission, System};
-use language::text::{Diagnostics, Source, key};
 
 use super::renames::{self, Rename};
 use super::{Case, data_changes};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_experiments::drills::Part;
-use language::layout::{Caller, each_call};
-use language::schema::{Scenario, Service, Step, split_reference, walk};
-use language::text;
+use gameday_spec::layout::{Caller, each_call};
+use gameday_spec::schema::{Scenario, Service, Step, split_reference, walk};
+use gameday_spec::text;
 
 use super::shared_conditions::Candidate;
 
@@ -65,19 +65,10 @@ impl Scope {
     /// Finds the services to test, from the differences between two versions. Empty if either version is invalid.
     pub(super) fn between(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
-        let extensions = base.changed_extensions(head);
         let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };
         let old = edges(base);
         let new = edges(head);
-        let mut changed = changed(base, head, [&old, &new], has_real_nodes);
-        for path in extensions {
-            match head.services.keys().find(|name| path.starts_with(&format!("services.{}.", text::key(name)))) {
-                Some(name) => changed.extend([name.clone()]),
-                // Mark every service as changed, because a setting that belongs to no single service can affect any of
-                // them.
-                None => changed.extend(head.services.keys().cloned()),
-            }
-        }
+        let changed = changed(base, head, [&old, &new], has_real_nodes);
         let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));
         let mut scope = Scope::default();
         for (edge @ (caller, callee), policies) in new.iter().filter(|((caller, callee), _)| caller != callee) {
@@ -126,7 +117,10 @@ fn changed(base: &Scenario, head: &Scenario, [old, new]: [&Edges; 2], has_real_n
             changed.extend(workload.targets().into_iter().map(|(_, to)| split_reference(to).0.to_owned()));
         }
     }
-    let is_shared = base.cluster != head.cluster || base.network != head.network || base.regions != head.regions;
+    let is_shared = base.cluster != head.cluster
+        || base.network != head.network
+        || base.regions != head.regions
+        || base.quotas != head.quotas;
     // A cluster-wide change affects every service. Guessed node pools are derived from the pods, so their differences
     // count only if no service changed.
     if is_shared || (has_real_nodes || changed.is_empty()) && base.nodes != head.nodes {

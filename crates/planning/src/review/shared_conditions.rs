@@ -10,11 +10,11 @@ use std::rc::Rc;
 
 use gameday_analysis::Template;
 use gameday_experiments::study::gate;
+use gameday_spec::Loaded;
+use gameday_spec::guessed_unknowns::MEMORY_GUESS;
+use gameday_spec::schema::{Expect, Scenario};
+use gameday_spec::text::{self, Diagnostic, Diagnostics, Source};
 use gameday_syntax::tree::Item;
-use language::Loaded;
-use language::guessed_unknowns::MEMORY_GUESS;
-use language::schema::{Expect, Scenario};
-use language::text::{self, Diagnostic, Diagnostics, Source};
 use sim_core::Bytes;
 
 use super::Case;
@@ -83,12 +83,6 @@ impl Candidate {
         self.loaded.as_ref().ok().map(|loaded| &loaded.scenario)
     }
 
-    /// The paths of the settings in `language::extensions` that differ in `other`. Empty if either version is invalid.
-    pub(super) fn changed_extensions(&self, other: &Candidate) -> Vec<String> {
-        let (Ok(own), Ok(other)) = (&self.loaded, &other.loaded) else { return Vec::new() };
-        own.inputs.extensions.differences(&other.inputs.extensions).into_iter().collect()
-    }
-
     /// Whether this version and `other` simulate the same system, ignoring service metadata such as the names used in
     /// metrics.
     pub(super) fn is_like(&self, other: &Candidate) -> bool {
@@ -98,9 +92,7 @@ impl Candidate {
             scenario
         };
         match (&self.loaded, &other.loaded) {
-            (Ok(own), Ok(theirs)) => {
-                plain(&own.scenario) == plain(&theirs.scenario) && self.changed_extensions(other).is_empty()
-            }
+            (Ok(own), Ok(theirs)) => plain(&own.scenario) == plain(&theirs.scenario),
             (Err(_), Err(_)) => self.template.source().text() == other.template.source().text(),
             _ => false,
         }

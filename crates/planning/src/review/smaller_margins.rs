@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use language::layout::each_call;
-use language::schema::{Scenario, Service, split_reference};
-use models::policy::CallPolicy;
+use gameday_spec::layout::each_call;
+use gameday_spec::schema::{Scenario, Service, split_reference};
+use models::spec::CallPolicy;
 use sim_core::{Bytes, SimDuration};
 
 use super::shared_conditions::Candidate;

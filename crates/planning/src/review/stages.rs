@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gameday_analysis::assessment::UNSCORED;
 use gameday_experiments::drills::Part;
-use language::schema::{Scenario, split_reference};
+use gameday_spec::schema::{Scenario, split_reference};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::order::Order;

@@ -4,10 +4,10 @@
 //! doubling would not reveal lost capacity. In that case the surge is sized to bring the old version to 70%
 //! utilisation.
 
+use gameday_spec::Loaded;
+use gameday_spec::schema::{Step, walk};
+use gameday_spec::text::key;
 use gameday_syntax::tree::Item;
-use language::Loaded;
-use language::schema::{Step, walk};
-use language::text::key;
 
 use super::drill::{baseline_overrides, mean_rates};
 use super::shared_conditions::Candidate;

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_spec::guessed_unknowns::startup_limit;
+use gameday_spec::layout::each_call;
+use gameday_spec::schema::{Scenario, Service, Step, split_reference, walk};
+use gameday_spec::text;
 use gameday_syntax::tree::Item;
-use language::guessed_unknowns::startup_limit;
-use language::layout::each_call;
-use language::schema::{Scenario, Service, Step, split_reference, walk};
-use language::text;
-use models::component::Component;
-use models::policy::CallPolicy;
+use models::spec::CallPolicy;
+use models::spec::Component;
 use sim_core::Bytes;
 
 use super::shared_conditions::Candidate;

@@ -1,6 +1,6 @@
 //! The cost of a system's pods and nodes.
 
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 
 use super::size_settings::{Kind, Knob, Knobs};
 use crate::capacity_settings::Question;

@@ -4,7 +4,7 @@
 //! idle. An HPA's target is a percentage of the request, so it is adjusted too, and the HPA never scales up later than
 //! before.
 
-use language::text::key;
+use gameday_spec::text::key;
 use sim_core::Cores;
 
 use super::size_settings::{Knobs, TARGET_MAX};

@@ -1,9 +1,10 @@
 //! The settings that size a system: replicas, the bounds and targets of autoscalers, pools, partitions and nodes.
 
-use language::schema::{Scenario, Service};
-use language::text::key;
-use models::component::Component;
-use models::scale::{Autoscaler, hpa};
+use gameday_spec::schema::{Scenario, Service};
+use gameday_spec::text::key;
+use models::scale::hpa;
+use models::spec::Autoscaler;
+use models::spec::Component;
 
 use crate::bottleneck::RELIEF;
 use crate::results::Change;

@@ -24,6 +24,7 @@ use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
 use crate::cluster::Source;
 use crate::service::Shedding;
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Configuration push: changes settings at run time, everywhere at once or in stages.
@@ -120,6 +121,10 @@ impl Settings for Set {
 
     fn names(&self) -> Named<'_> {
         Named::Values(self)
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Other]) }
     }
 }
 

@@ -7,6 +7,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::spec::Properties;
 use crate::world::World;
 
 /// Ends all active injections of the named fault, as in `End("Crash shop")`.
@@ -29,6 +30,11 @@ impl Settings for End {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("ending a fault cannot be reverted; remove this field")
+    }
+
+    fn properties(&self) -> Properties {
+        // The impacts are those of the fault that ends.
+        Properties { is_response: true, ..Properties::causing(&[]) }
     }
 }
 

@@ -10,6 +10,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
+use crate::spec::Properties;
 use crate::world::World;
 
 /// Adds the taint `node.kubernetes.io/out-of-service` to the target nodes that are down. Their pods are evicted, and
@@ -45,6 +46,10 @@ impl Settings for OutOfService {
     fn at_once(&self) -> Option<&'static str> {
         Some("the taint is removed when the node returns; remove this field")
     }
+
+    fn properties(&self) -> Properties {
+        repair()
+    }
 }
 
 impl Settings for DeleteNodes {
@@ -54,6 +59,10 @@ impl Settings for DeleteNodes {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("the deletion of a node cannot be reverted; remove this field")
+    }
+
+    fn properties(&self) -> Properties {
+        repair()
     }
 }
 
@@ -68,6 +77,10 @@ impl Settings for ForceDeletePods {
 
     fn replaced(&self) -> Replaced {
         Replaced::Pods
+    }
+
+    fn properties(&self) -> Properties {
+        repair()
     }
 }
 
@@ -105,4 +118,9 @@ impl Disrupt for ForceDeletePods {
     fn selects_failed(&self) -> bool {
         true
     }
+}
+
+/// These actions cause no harm, because they touch only nodes and pods that have already failed.
+fn repair() -> Properties {
+    Properties { is_response: true, ..Properties::causing(&[]) }
 }

@@ -9,6 +9,7 @@
 mod change_settings;
 mod end_fault;
 mod free_stuck_pods;
+pub(crate) mod kinds;
 mod rate_limit_traffic;
 mod replace_raft_member;
 mod reshard;
@@ -26,47 +27,11 @@ pub use reshard::Reshard;
 pub use restore::Restore;
 pub use scale::Scale;
 pub use scale_traffic::Load;
-use sim_core::strategies;
 pub use stop_raft_member::Stop;
 
 use super::{DeletePods, Deploy, Drain, Settings};
-
-strategies! {
-    /// An operator action.
-    #[serde(rename = "Deed")]
-    pub enum OperatorAction: Act {
-        /// Sets a service's replica count. An autoscaler may override it at its next evaluation.
-        Scale(Scale),
-        /// Rate-limits a workload and rejects the excess requests.
-        Throttle(Throttle),
-        /// Scales a workload's traffic to a percentage of its own rate.
-        Load(Load),
-        /// Changes settings at run time, everywhere at once or in stages.
-        Set(Set),
-        /// Cordons nodes and evicts their pods, subject to PodDisruptionBudgets. Reverting it uncordons them.
-        Drain(Drain),
-        /// Deletes all target pods at once. They terminate gracefully and are replaced.
-        DeletePods(DeletePods),
-        /// Rolls out a version, or rolls back to one: names one of the `releases`, such as "shop v2".
-        Release(Deploy),
-        /// Gracefully stops a Raft member of a store or the control plane. Reverting it restarts the member.
-        Stop(Stop),
-        /// Replaces a lost Raft member, or a follower if none is lost.
-        Replace(Replace),
-        /// Moves ranges or slots to a database's empty shards while it keeps serving requests.
-        Reshard(Reshard),
-        /// Restores a database from its latest backup before the incident. Later writes are lost.
-        Restore(Restore),
-        /// Ends all active injections of the named fault.
-        End(End),
-        /// Adds the out-of-service taint to the target nodes that are down, which frees their pods and volumes.
-        OutOfService(OutOfService),
-        /// Deletes the target nodes that are down, along with their pods. Volumes are freed 6 minutes later.
-        DeleteNodes(DeleteNodes),
-        /// Force-deletes the target pods that are not ready or whose node is down.
-        ForceDeletePods(ForceDeletePods),
-    }
-}
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use crate::released::chaos::OperatorAction;
 
 /// The settings of an operator action: [`Settings`], plus its label and whether it needs the control plane.
 ///
@@ -98,4 +63,5 @@ impl Act for Deploy {
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `OperatorAction`")]
+#[allow(clippy::disallowed_types, reason = "the released path")]
 pub use self::OperatorAction as Deed;

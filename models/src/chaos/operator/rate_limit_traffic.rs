@@ -15,6 +15,7 @@ use sim_core::{Rate, SettingsError, forward_check};
 use super::Act;
 use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings, Target};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Rate-limits a workload and rejects the excess requests.
@@ -45,6 +46,10 @@ impl Settings for Throttle {
 
     fn names(&self) -> Named<'_> {
         Named::Workload(&self.workload)
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Other]) }
     }
 }
 

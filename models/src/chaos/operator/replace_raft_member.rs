@@ -10,6 +10,7 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Replaces Raft members of the control plane, or of the target's `component`, lost members first. One member is
@@ -45,6 +46,10 @@ impl Settings for Replace {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("a replacement cannot be reverted; remove this field")
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Other]) }
     }
 }
 

@@ -10,6 +10,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Reshards the named database, as in `Reshard("accounts")`.
@@ -31,6 +32,10 @@ impl Settings for Reshard {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("resharding cannot be reverted; remove this field")
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Other]) }
     }
 }
 

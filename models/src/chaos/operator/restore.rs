@@ -11,6 +11,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Restores the named database from a backup, as in `Restore("accounts")`.
@@ -32,6 +33,10 @@ impl Settings for Restore {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("a restore cannot be reverted; remove this field")
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Other]) }
     }
 }
 

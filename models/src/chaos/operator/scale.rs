@@ -7,6 +7,7 @@ use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Manual scaling: sets a service's replica count.
@@ -34,6 +35,10 @@ impl Settings for Scale {
 
     fn at_once(&self) -> Option<&'static str> {
         Some("scaling is not reverted automatically; add another Scale action instead")
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_response: true, ..Properties::causing(&[Impact::Resize]) }
     }
 }
 

@@ -17,6 +17,7 @@ use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Scales a workload's traffic up or down.
@@ -51,6 +52,10 @@ impl Settings for Load {
 
     fn names(&self) -> Named<'_> {
         Named::Arrivals(&self.workload)
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::causing(&[Impact::Load(self.to.fraction())])
     }
 }
 

@@ -12,6 +12,7 @@ use sim_core::sim::Cx;
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
 use crate::consensus::MemberFault;
+use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Gracefully stops Raft members of the control plane, or of the target's `component`, leader first. One member stops
@@ -26,6 +27,10 @@ const POLL_INTERVAL: SimDuration = SimDuration::from_millis(1);
 impl Settings for Stop {
     fn hits(&self) -> Hits {
         Hits::Members
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::causing(&[Impact::Outage])
     }
 }
 

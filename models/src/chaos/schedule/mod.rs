@@ -16,14 +16,16 @@ pub use business_hours::{BusinessHours, Day};
 use dyn_clone::DynClone;
 pub use fixed_interval::Every;
 pub use fixed_time::At;
+use gameday_algorithms::open_strategies;
 use gameday_algorithms::support::validation::refuse;
 pub use listed_times::Times;
 pub use monkey::Monkey;
 pub use on_trigger::On;
 pub use random::Random;
-use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time};
 
-use super::{Build, BuildContext, Occurrence, Trigger};
+use super::trigger::Trigger;
+use super::{Build, BuildContext, Occurrence};
 
 /// A schedule, which decides when a fault is injected.
 ///
@@ -65,13 +67,13 @@ pub trait Settings: Build<dyn Recur> {
         None
     }
 
-    /// Returns the trigger of an event-based schedule, so that the names in it can be validated.
-    fn trigger(&self) -> Option<&Trigger> {
+    /// Returns the trigger of the released form of an event-based schedule. gameday calls [`Schedule::trigger`].
+    fn trigger(&self) -> Option<&crate::chaos::Trigger> {
         None
     }
 }
 
-strategies! {
+open_strategies! {
     /// When a fault is injected or an operator action starts.
     pub enum Schedule: Settings {
         /// Once, at this time after the start of the run.
@@ -88,6 +90,16 @@ strategies! {
         Monkey(Monkey),
         /// On a trigger, such as a ready replica count crossing a threshold, a fault ending or a check failing.
         On(On),
+    }
+}
+
+impl Schedule {
+    /// Returns the trigger of an event-based schedule.
+    pub fn trigger(&self) -> Option<&Trigger> {
+        match self {
+            Schedule::On(on) => Some(&on.fact),
+            _ => None,
+        }
     }
 }
 

@@ -34,10 +34,6 @@ impl Settings for On {
     }
 
     forward_check!(fn check(&self, duration: SimDuration));
-
-    fn trigger(&self) -> Option<&Trigger> {
-        Some(&self.fact)
-    }
 }
 
 impl Build<dyn Recur> for On {

@@ -19,8 +19,9 @@
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
+use super::client_side::Pool;
 use super::state::{Act, Connection, PoolState};
-use super::{Event, Pool, Rules};
+use super::{Event, Rules};
 
 /// The pause between opening two connections.
 const PAUSE: SimDuration = SimDuration::from_millis(30);
@@ -71,7 +72,7 @@ enum Opener {
 
 impl HikariCp {
     /// Creates an empty pool with the given housekeeping interval.
-    pub fn new(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
+    pub(crate) fn of(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
         HikariCp {
             state: PoolState::default(),
             max: settings.max as usize,

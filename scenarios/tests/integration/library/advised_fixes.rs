@@ -4,8 +4,8 @@
 //! Not covered: the ranking of changes (tests/system/advise.rs), and the fixes that the documentation says `advise`
 //! cannot find.
 
-use language::schema::Scenario;
-use language::text::Source;
+use gameday_spec::schema::Scenario;
+use gameday_spec::text::Source;
 
 use super::result_helpers::value;
 use crate::support;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use language::text::Source;
+use gameday_spec::text::Source;
 use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Seed, Sim, Time};

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use language::text::Source;
+use gameday_spec::text::Source;
 use models::world::World;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};

@@ -2,7 +2,7 @@
 //! fix works.
 
 use gameday_experiments::task::{Attempt, SEEDS};
-use language::{Loaded, outages};
+use gameday_spec::{Loaded, outages};
 use sim_core::results::{Results, Verdict};
 
 use super::result_helpers::{assert_between, at, points, share_ok, value};

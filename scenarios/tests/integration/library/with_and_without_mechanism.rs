@@ -121,7 +121,7 @@ fn a_resilience_score_comparison_is_inconclusive_if_the_variant_has_no_score() {
 fn a_run_warns_about_ignored_balancer_weights_and_unmodelled_shard_sizes() {
     let warns = |name: &str, overrides: &[&str], text: &str| {
         let loaded = crate::support::load(name, overrides);
-        let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let caveats = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs);
         let checked =
             gameday_analysis::warnings(name, &Vec::from_iter(overrides.iter().map(|setting| setting.to_string())))
                 .unwrap();

@@ -72,8 +72,7 @@ fn a_candidate_that_panics_is_reported() {
     let best = ["components.pool.max=51"];
     let target = plan.points[1..].iter().find(|point| point.levels[0].settings == best).unwrap().fingerprint;
     let injector = PanicInjector { target, is_armed: AtomicBool::new(false) };
-    let work =
-        Work { plan: &plan, scenarios: &[], store: &injector, progress: &injector, stop: &stop, share: Share::ALL };
+    let work = Work { plan: &plan, store: &injector, progress: &injector, stop: &stop, share: Share::ALL };
     let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     let found = thread.install(|| request.recommend(candidates, &work, &|_, _| 30)).unwrap().unwrap();
     let rejection = found.rejected.iter().find(|rejection| rejection.set == best).unwrap();

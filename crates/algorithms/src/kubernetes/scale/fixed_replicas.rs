@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SimDuration, Time};
 
-use super::hpa::sync_period_default;
+use super::hpa::settings::sync_period_default;
 use super::{Decision, Reading, Reason, Scale, ScaleContext, Settings};
 
 /// No autoscaling: keeps the configured replica count.

@@ -10,9 +10,11 @@ mod fixed_replicas;
 pub mod hpa;
 mod input;
 mod jobs;
+pub(crate) mod kinds;
 mod kpa;
+pub(crate) mod metric_source;
 mod predictive;
-mod queue_length;
+pub(crate) mod queue_length;
 mod scheduled;
 mod threshold;
 
@@ -20,18 +22,16 @@ pub use bounds::Bounds;
 pub use decision::{Decision, Forecast, Reason};
 use dyn_clone::DynClone;
 pub use fixed_replicas::Unscaled;
-pub use hpa::Hpa;
 pub use input::{ContainerReading, PodReading, PodSample, Reading, Signal};
 pub use jobs::Jobs;
 pub use kpa::Kpa;
 pub use predictive::{History, Predictive};
-pub use queue_length::QueueLength;
 pub use scheduled::{Scheduled, Window};
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 pub use threshold::{MemoryThresholds, Step, Threshold};
 
-use crate::script::ScriptedAutoscaler;
+pub use crate::released::scale::{Autoscaler, Hpa, QueueLength};
 use crate::traffic::Traces;
 
 /// An autoscaling algorithm: decides how many replicas a deployment should have.
@@ -180,37 +180,6 @@ pub enum Need<'a> {
     Signal(Signal),
     /// A recording of the load before the run.
     History(&'a History),
-}
-
-crate::plugin::open_strategies! {
-    /// The autoscaler that sets a service's replica count.
-    ///
-    /// Limitations: while a service scales from zero, its requests wait only if it has a `proxy`. Otherwise they fail
-    /// with `NoBackend`.
-    pub enum Autoscaler: Settings {
-        /// No autoscaling: keeps the configured replica count.
-        None(Unscaled),
-        /// Kubernetes HorizontalPodAutoscaler: scales in proportion to the ratio of usage to its target.
-        Hpa(Hpa),
-        /// Step scaling: adds replicas above a CPU or memory threshold, removes them below another, with cooldowns.
-        Threshold(Threshold),
-        /// Scheduled scaling: sets the replica count by time of day or time in the run.
-        Scheduled(Scheduled),
-        /// Predictive scaling: scales ahead of the load, using a forecast of its trend and seasonality.
-        Predictive(Predictive),
-        /// KEDA queue scaling: scales on the number of waiting requests, and to zero when there are none.
-        QueueLength(QueueLength),
-        /// Knative Pod Autoscaler (KPA): scales on mean concurrent requests, and to zero when there are none.
-        Kpa(Kpa),
-        /// Your own rule: a script that returns the number of replicas.
-        Script(ScriptedAutoscaler),
-    }
-}
-
-impl Default for Autoscaler {
-    fn default() -> Autoscaler {
-        Autoscaler::None(Unscaled {})
-    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,9 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
-use super::hpa::{self, Hpa, Metric};
+use super::hpa::settings::Hpa;
+use super::hpa::{self, Metric};
+use super::metric_source::MetricSource;
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::validation::refuse;
 
@@ -60,8 +62,11 @@ pub struct QueueLength {
     pub behavior: Option<Behavior>,
     /// The HPA's stabilisation window for scaling down. Default: 5min.
     /// Upstream: Kubernetes `--horizontal-pod-autoscaler-downscale-stabilization`.
-    #[serde(default = "hpa::downscale_stabilization_default")]
+    #[serde(default = "hpa::settings::downscale_stabilization_default")]
     pub downscale_stabilization: SimDuration,
+    /// How the backlog is read. Default: all unfinished messages, at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<MetricSource>,
 }
 
 fn max_default() -> u32 {
@@ -92,6 +97,11 @@ impl QueueLength {
             downscale_stabilization: self.downscale_stabilization,
             ..Hpa::up_to(self.max)
         }
+    }
+
+    /// The same as [`Settings::needs`], whose result does not borrow these settings.
+    pub(crate) fn owned_needs(&self) -> Vec<(String, Need<'static>)> {
+        vec![("queue".to_owned(), Need::Signal(Signal::Waiting(self.queue.clone())))]
     }
 }
 
@@ -127,7 +137,7 @@ impl Settings for QueueLength {
     }
 
     fn needs(&self) -> Vec<(String, Need<'_>)> {
-        vec![("queue".to_owned(), Need::Signal(Signal::Waiting(self.queue.clone())))]
+        self.owned_needs()
     }
 
     fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {

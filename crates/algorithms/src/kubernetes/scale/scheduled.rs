@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
-use super::hpa::sync_period_default;
+use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::support::validation::refuse;
 

@@ -6,6 +6,7 @@ use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use super::*;
 use crate::kubernetes::pod::{Phase, Resources};
+use crate::spec::Autoscaler;
 use crate::traffic::CountTrace;
 
 /// Parses RON with the options used for scenario files.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
-use super::hpa::sync_period_default;
+use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::kubernetes::pod::Resources;
 use crate::support::validation::refuse;

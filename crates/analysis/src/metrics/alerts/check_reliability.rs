@@ -5,7 +5,7 @@
 //! production.
 
 use gameday_engine::alerting::Alerting;
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use monitoring::alertmanager::Notification;
 use monitoring::rules::{Alert, Evaluability, Status};
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::layout::{Caller, Layout};
-use language::series::Exports;
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::series::Exports;
 use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::SimDuration;
 use sim_core::harm::Harm;

@@ -4,14 +4,14 @@ mod rollouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::layout::{Caller, Layout};
-use language::schema::{Action, Service};
+use gameday_spec::layout::{Caller, Layout};
+use gameday_spec::schema::{Action, Service};
 use models::chaos::FaultId;
-use models::chaos::operator::OperatorAction;
 use models::cluster::{Command, DelayedCommand, RefusedEvictions};
 use models::place::NodeId;
 use models::self_healing::Cause;
 use models::service::ServiceId;
+use models::spec::Impact;
 use sim_core::dist::Recordings;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
@@ -88,8 +88,8 @@ fn drained_service(layout: &Layout<'_>, delayed: &DelayedCommand) -> Option<Serv
     match delayed.command {
         Command::Delete { cause: Some(Cause::Drained), .. } => delayed.service,
         Command::Act { action } => {
-            let drain =
-                operator_action(layout, action).filter(|action| matches!(action.deed, OperatorAction::Drain(_)))?;
+            let drain = operator_action(layout, action)
+                .filter(|action| action.deed.properties().impacts.contains(&Impact::Drain))?;
             let largest = layout.scenario.services.iter().rev().max_by_key(|(_, service)| service.replica_count());
             Some(layout.service(drain.target.service.as_ref().or(largest.map(|(name, _)| name))?))
         }

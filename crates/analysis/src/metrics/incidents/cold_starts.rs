@@ -4,9 +4,9 @@
 //! The wait is no longer expected if the start takes longer than the settings imply, or if the backlog stops shrinking.
 
 use gameday_engine::measure::Measure;
-use language::layout::Layout;
-use models::scale::Autoscaler;
+use gameday_spec::layout::Layout;
 use models::service::ServiceId;
+use models::spec::Autoscaler;
 use sim_core::Time;
 
 use super::backlog::Backlog;

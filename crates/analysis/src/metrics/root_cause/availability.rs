@@ -5,8 +5,7 @@
 
 use std::ops::Range;
 
-use language::layout::Caller;
-use models::component::Component;
+use gameday_spec::layout::Caller;
 use models::component::database::replication::Replication;
 use models::consensus::ConsensusGroupId;
 use models::requests::attribution::{Kind, Part};
@@ -14,6 +13,7 @@ use models::requests::plan::SiteId;
 use models::rollout::Rollout;
 use models::self_healing::{self, Affected, Incident};
 use models::service::ServiceId;
+use models::spec::Component;
 use models::world::Gauge;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::{Cause, Evidence};

@@ -1,11 +1,12 @@
 //! Determines whether cache misses explain a service's load.
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use models::component::{Component, ComponentId};
+use models::component::ComponentId;
 use models::metric_spec;
 use models::requests::attribution::Part;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
+use models::spec::Component;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::{CHANGED, DROP_POINTS_MIN, change};

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use language::layout::{Caller, Layout, each_call};
-use language::schema::Step;
+use gameday_spec::layout::{Caller, Layout, each_call};
+use gameday_spec::schema::Step;
 use models::component::ComponentId;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;

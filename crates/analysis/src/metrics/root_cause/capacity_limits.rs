@@ -2,13 +2,14 @@
 //!
 //! A limit is named only if the measurements show that it was reached.
 
-use language::schema::{Group, Service};
+use gameday_spec::schema::{Group, Service};
 use models::cluster::ReplicaSetId;
-use models::component::{Component, ComponentId};
+use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Part};
 use models::requests::plan::SiteId;
 use models::scale::Limits;
 use models::service::ServiceId;
+use models::spec::Component;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;

@@ -5,11 +5,12 @@
 use std::ops::Range;
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use language::validate::nested_use;
-use models::component::{Component, ComponentId};
+use gameday_spec::validate::nested_use;
+use models::component::ComponentId;
 use models::metric_spec;
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
+use models::spec::Component;
 use models::world::Gauge;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::Evidence;

@@ -1,13 +1,14 @@
 //! Determines whether a sidecar or init container makes a service slow or unavailable, or prevents it from scaling.
 
-use language::schema::PodContainer;
+use gameday_spec::schema::PodContainer;
 use models::cluster::ContainerStats;
 use models::pod::container::ContainerKind;
 use models::requests::attribution::{Kind, Part};
+use models::scale::hpa::Metric;
 use models::scale::hpa::measure::Resource;
-use models::scale::hpa::{Hpa, Metric};
 use models::self_healing;
 use models::service::ServiceId;
+use models::spec::Hpa;
 use models::world::Gauge;
 use sim_core::Time;
 use sim_core::root_cause::{Cause, Evidence};

@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::topology::Topology;
-use language::layout::{Caller, Layout};
+use gameday_spec::layout::{Caller, Layout};
 use models::cluster::ReplicaSetId;
-use models::component::{Component, ComponentId};
+use models::component::ComponentId;
 use models::requests::attribution::Part;
 use models::service::ServiceId;
+use models::spec::Component;
 use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;

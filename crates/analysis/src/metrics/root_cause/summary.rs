@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::causes::{BadRequests, StepCauses};
-use language::layout::{Caller, Layout};
+use gameday_spec::layout::{Caller, Layout};
 use models::requests::attribution::{Kind, Part};
 use sim_core::order::Order;
 use sim_core::results::{Group, Series, Table};

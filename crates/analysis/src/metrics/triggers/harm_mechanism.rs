@@ -1,13 +1,12 @@
 //! Classifies how an event can cause harm, and judges whether an incident shows the symptoms of that mechanism.
 
-use language::schema::{Scenario, Version};
-use models::chaos::Disruption;
-use models::chaos::operator::OperatorAction;
+use gameday_spec::schema::{Scenario, Version};
+use models::chaos::{Named, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Kind, Part};
 use models::service::ServiceId;
+use models::spec::Impact;
 use sim_core::harm::Harm;
-use sim_core::{Distribution, Recordings};
 
 use super::search_scope::{Involvement, Scope};
 
@@ -25,8 +24,6 @@ const SEVERE_RATE: f64 = 0.05;
 const SEVERE_DELAY: f64 = 0.1;
 /// A service counts as close to saturation if its utilisation is at least this fraction.
 const BUSY: f64 = 0.85;
-/// CPU stress is taken to leave at least this fraction of the CPU, which bounds its slowdown.
-const CPU_LEFT_MIN: f64 = 0.01;
 /// A mild slowdown is not blamed for saturating a service that already had this utilisation.
 const ALREADY_SATURATED: f64 = 0.98;
 /// A mild injected error rate explains an incident only if it reaches this fraction of the incident's rate of bad
@@ -69,74 +66,37 @@ pub(super) struct Fit {
 
 /// The ways in which a fault or operator action can cause harm. `index` counts the faults first, then the actions.
 pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> {
-    let Some(fault) = scenario.faults.get(index) else {
-        return match &scenario.actions[index - scenario.faults.len()].deed {
-            // These actions have no mechanism of their own: a release is scored by its version, and ending a fault is
-            // scored with that fault.
-            OperatorAction::Release(_) | OperatorAction::End(_) => Vec::new(),
-            // These actions cause no harm, because they touch only nodes and pods that have already failed.
-            OperatorAction::OutOfService(_) | OperatorAction::DeleteNodes(_) | OperatorAction::ForceDeletePods(_) => {
-                Vec::new()
-            }
-            OperatorAction::Load(load) => vec![Mechanism::Load(load.to.fraction())],
-            OperatorAction::Scale(scale) if scale.to >= scenario.services[&scale.service].replica_count() => {
-                vec![Mechanism::ScaleOut]
-            }
-            OperatorAction::Scale(_) | OperatorAction::DeletePods(_) | OperatorAction::Stop(_) => {
-                vec![Mechanism::Outage]
-            }
-            OperatorAction::Drain(_) => vec![Mechanism::Drain],
-            OperatorAction::Throttle(_)
-            | OperatorAction::Set(_)
-            | OperatorAction::Replace(_)
-            | OperatorAction::Reshard(_)
-            | OperatorAction::Restore(_) => vec![Mechanism::Other],
-        };
+    let settings: &dyn Settings = match scenario.faults.get(index) {
+        Some(fault) => &*fault.what,
+        None => &*scenario.actions[index - scenario.faults.len()].deed,
     };
-    vec![match &fault.what {
-        Disruption::Deploy(_) => return Vec::new(),
-        Disruption::BrownOut(both) => {
-            return vec![Mechanism::Slowdown(both.slow), Mechanism::Failures(Kind::Error, both.errors.fraction())];
-        }
-        Disruption::Slow(factor) => Mechanism::Slowdown(factor.0),
-        Disruption::DiskStress(factor) => Mechanism::Slowdown(factor.0),
-        Disruption::CpuStress(taken) => Mechanism::Slowdown(1.0 / (1.0 - taken.0.fraction()).max(CPU_LEFT_MIN)),
-        Disruption::Errors(rate) => Mechanism::Failures(Kind::Error, rate.0.fraction()),
-        Disruption::Script(_) => Mechanism::Failures(Kind::Error, 1.0),
-        Disruption::DnsFailure(dns) => Mechanism::Failures(Kind::Unresolved, dns.share.fraction()),
-        Disruption::ExpiredCertificate(_) => Mechanism::Failures(Kind::Certificate, 1.0),
-        Disruption::Latency(latency) => Mechanism::Network(is_long(&latency.delay)),
-        Disruption::Reordering(reordering) => Mechanism::Network(reordering.gap.as_secs_f64() >= SEVERE_DELAY),
-        Disruption::Loss(loss) => Mechanism::Network(loss.share.fraction() >= SEVERE_RATE),
-        Disruption::Bandwidth(_) => Mechanism::Network(false),
-        Disruption::Partition(_) => return vec![Mechanism::Network(true), Mechanism::Outage],
-        Disruption::Drain(_) => Mechanism::Drain,
-        Disruption::Crash(_)
-        | Disruption::DeletePods(_)
-        | Disruption::Disconnect(_)
-        | Disruption::Pause(_)
-        | Disruption::MemoryStress(_)
-        | Disruption::LoseNodes(_)
-        | Disruption::LoseZone(_)
-        | Disruption::LoseRegion(_)
-        | Disruption::LoseMembers(_)
-        | Disruption::CapacityLoss(_)
-        | Disruption::Reclaim(_) => Mechanism::Outage,
-        Disruption::ClockSkew(_) | Disruption::GreedyAgents(_) | Disruption::Duplication(_) | Disruption::Flush(_) => {
-            Mechanism::Other
-        }
-    }]
+    settings.properties().impacts.into_iter().map(|impact| of_impact(impact, settings, scenario)).collect()
 }
 
-/// Whether a network delay is severe. Recordings are not available here, so recorded delays count as severe.
-fn is_long(delay: &Distribution) -> bool {
-    !delay.recordings().is_empty() || delay.mean(&Recordings::default()).is_none_or(|mean| mean >= SEVERE_DELAY)
+fn of_impact(impact: Impact, settings: &dyn Settings, scenario: &Scenario) -> Mechanism {
+    match impact {
+        Impact::Slowdown(factor) => Mechanism::Slowdown(factor),
+        Impact::Load(factor) => Mechanism::Load(factor),
+        Impact::Failures(kind, rate) => Mechanism::Failures(kind, rate),
+        Impact::Delay(seconds) => Mechanism::Network(seconds >= SEVERE_DELAY),
+        Impact::PacketLoss(rate) => Mechanism::Network(rate >= SEVERE_RATE),
+        Impact::Partition => Mechanism::Network(true),
+        Impact::Outage => Mechanism::Outage,
+        Impact::Resize => match settings.names() {
+            Named::Scaled(service, to) if to >= scenario.services[service].replica_count() => Mechanism::ScaleOut,
+            _ => Mechanism::Outage,
+        },
+        Impact::Drain => Mechanism::Drain,
+        Impact::Other => Mechanism::Other,
+    }
 }
 
 /// The ways in which a version's defects can cause harm.
 pub(super) fn of_version(version: &Version) -> Vec<Mechanism> {
     let errors = version.error_rate.fraction() + version.bad_keys.fraction();
-    let is_unpredictable = version.under_load.is_some() || !version.endpoints.is_empty() || version.migration.is_some();
+    let has_template = version.pod.is_some() || version.probes.is_some();
+    let is_unpredictable =
+        has_template || version.under_load.is_some() || !version.endpoints.is_empty() || version.migration.is_some();
     let all = [
         (version.latency > 1.0).then_some(Mechanism::Slowdown(version.latency)),
         (errors > 0.0).then_some(Mechanism::Failures(Kind::Error, errors)),

@@ -3,8 +3,9 @@
 //! A counterfactual run can remove an increase that the settings define. It then holds the earlier rate until the
 //! increase is over. Recorded and bursty arrivals have no such increases.
 
-use language::schema::{Scenario, Workload};
-use models::traffic::{Arrivals, Profile, Shape};
+use gameday_spec::schema::{Scenario, Workload};
+use models::spec::Arrivals;
+use models::traffic::{Profile, Shape};
 use sim_core::digits::grouped;
 use sim_core::order::Order;
 use sim_core::trigger::Event;
@@ -187,7 +188,7 @@ pub(super) fn event(scenario: &Scenario, index: usize, mut description: String, 
     if scenario.workloads.len() > 1 {
         description.push_str(&format!(" in workload {name}"));
     }
-    Event::new(description, format!("workloads.{}", language::text::key(name)), None, at_s)
+    Event::new(description, format!("workloads.{}", gameday_spec::text::key(name)), None, at_s)
 }
 
 /// Describes a surge, for example "a traffic increase from 99 to 240 req/s".

@@ -8,12 +8,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use language::Loaded;
-use language::text::Source;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use models::balance::Balancer;
 use models::check::Ledger;
-use models::component::Component;
-use models::policy::CallPolicy;
+use models::spec::CallPolicy;
+use models::spec::Component;
 use models::world::World;
 use sim_core::{Seed, Sim, SimDuration, Time};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use language::schema::all_metrics;
-use language::series::Exports;
+use gameday_spec::series::Exports;
+use gameday_spec::series::all_metrics;
 use monitoring::matcher::{Comparison, Matcher};
 use monitoring::promql::{NoSeries, Selector};
 

@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
-use language::text::Source;
-use models::component::Component;
+use gameday_spec::text::Source;
+use models::spec::Component;
 use sim_core::{Draw, RequestRng};
 
 const SERVICE_SETTINGS: &[&str] = &[

@@ -22,16 +22,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::{Cluster, Guarantee};
 use gameday_engine::assemble::assemble;
+use gameday_spec::Loaded;
+use gameday_spec::text::Source;
 use generator::Generator;
-use language::Loaded;
-use language::text::Source;
 use models::check::Ledger;
 use models::component::database::failover::Failover;
 use models::component::database::log_replication::{Commit, Synchronous};
 use models::component::database::merge::Conflicts;
 use models::component::database::replication::Replication;
-use models::component::{Component, ComponentId, Database};
-use models::scale::Autoscaler;
+use models::component::{ComponentId, Database};
+use models::spec::Autoscaler;
+use models::spec::Component;
 use models::world::World;
 use rayon::prelude::*;
 use sim_core::{Seed, Sim, SimDuration, Time};
@@ -49,7 +50,9 @@ const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
     let limits_of = |autoscaler: &Autoscaler| match autoscaler {
         Autoscaler::None(_) => None,
-        Autoscaler::Script(_) | Autoscaler::Custom(_) => autoscaler.limits().map(|limits| (limits.min, limits.max)),
+        Autoscaler::Script(_) | Autoscaler::Jobs(_) | Autoscaler::Custom(_) => {
+            autoscaler.limits().map(|limits| (limits.min, limits.max))
+        }
         Autoscaler::Kpa(kpa) => Some((kpa.min, kpa.max)),
         Autoscaler::Hpa(hpa) => Some((hpa.min, hpa.max)),
         Autoscaler::Threshold(threshold) => Some((threshold.min, threshold.max)),

@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use language::layout::Layout;
-use language::schema::{Scenario, Step, split_reference, walk};
-use language::text::key;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{Scenario, Step, split_reference, walk};
+use gameday_spec::text::key;
 use sim_core::metric;
 use sim_core::metric_value::Better;
 use sim_core::order::Order;
@@ -184,7 +184,7 @@ fn part_of<'a>(set: &str, parts: &BTreeMap<String, &'a str>) -> Option<&'a str> 
 mod tests {
     use std::path::Path;
 
-    use language::text::Source;
+    use gameday_spec::text::Source;
 
     use super::*;
 

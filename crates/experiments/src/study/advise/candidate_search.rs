@@ -6,8 +6,8 @@
 
 use std::io;
 
-use language::text::key;
-use models::component::Component;
+use gameday_spec::text::key;
+use models::spec::Component;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::Template;
-use language::Loaded;
-use language::schema::{Action, Release, Scenario, Version, Workload};
-use language::text::Diagnostics;
+use gameday_spec::Loaded;
+use gameday_spec::schema::{Action, Fault, Release, Scenario, Version, Workload};
+use gameday_spec::text::Diagnostics;
 use sim_core::metric_value::Metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Distribution, SimDuration};
@@ -61,9 +61,15 @@ pub(super) enum State {
 }
 
 impl Candidates {
+    /// Loads all candidates, and returns the study of those that are not rejected.
+    pub fn into_study(mut self, stop: &AtomicBool) -> Study {
+        self.load_all(stop);
+        Study { plan: self.configs.plan, configurations: self.configs.configurations }
+    }
+
     /// Builds the candidate list from `study`, whose first configuration is the baseline and whose others are candidate
     /// changes.
-    pub(super) fn new(study: Study, request: &Request) -> Candidates {
+    pub fn new(study: Study, request: &Request) -> Candidates {
         let read = || Template::read(&request.scenario, &request.set).map(Arc::new);
         let template = study.configurations.template(0).cloned().map_or_else(read, Ok);
         let configs = ConfigurationSet::new(study, template);
@@ -192,9 +198,9 @@ impl Offers {
 }
 
 /// Derives all candidate changes from a scenario's settings, each with its description and overrides.
-pub(super) fn offered(Loaded { scenario, inputs, .. }: &Loaded) -> Vec<Level> {
+pub(super) fn offered(Loaded { scenario, .. }: &Loaded) -> Vec<Level> {
     // These come first, because each applies to few scenarios and is then likely to be the fix.
-    let specific = scenario.extension_changes(&inputs.extensions).into_iter();
+    let specific = scenario.specific_changes().into_iter();
     let changes = specific.chain(scenario.candidate_changes()).chain(scenario.cpu_share_changes());
     let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
     let describe = |changes: Vec<CandidateChange>| {
@@ -232,13 +238,17 @@ fn changed_test(base: &Scenario, changed: &Scenario) -> Option<&'static str> {
         scenario.actions.iter().map(|action| Action { takes: none(), ..action.clone() }).collect()
     };
     let releases = |scenario: &Scenario| -> Vec<Release> {
-        let version = |release: &Release| Version { migration: None, ..release.version.clone() };
+        let version = |release: &Release| Version { migration: None, ..release.version.as_demand() };
         let release = |release: &Release| Release { rollout: None, version: version(release), ..release.clone() };
         scenario.releases.iter().map(release).collect()
     };
     let changed_actions = actions(changed);
     let parts = [
-        ("faults", base.faults != changed.faults || base.guard != changed.guard),
+        (
+            "faults",
+            !base.faults.iter().map(Fault::as_demand).eq(changed.faults.iter().map(Fault::as_demand))
+                || base.guard != changed.guard,
+        ),
         ("traffic", traffic(base) != traffic(changed)),
         ("releases", releases(base) != releases(changed)),
         // Allow new actions, which can be remedies, but not changes to existing ones, such as a drain that is being

@@ -1,7 +1,7 @@
 //! Presents the value of each of the scenario's checks as a metric, so that it can be a goal and be compared in pairs.
 
 use gameday_analysis::assessment::{AssessedCheck, Assessment, CheckId, Evidence, assess};
-use language::schema::{Bound, Expect};
+use gameday_spec::schema::{Bound, Expect};
 use sim_core::metric;
 use sim_core::metric_value::{Better, Metric, MetricValue};
 use sim_core::results::Verdict;

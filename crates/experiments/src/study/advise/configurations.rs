@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use gameday_analysis::Template;
-use language::Loaded;
-use language::schema::{Release, Scenario, Service};
-use language::text::Diagnostics;
-use models::component::Component;
+use gameday_spec::Loaded;
+use gameday_spec::schema::{Release, Scenario, Service};
+use gameday_spec::text::Diagnostics;
 use models::rollout::Rollout;
+use models::spec::Component;
 
 use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study};
 

@@ -1,11 +1,13 @@
 //! Judges a candidate against the baseline: whether it is safe, and how much it fixes.
 //!
 //! All comparisons are paired by replication.
+//!
+//! A candidate that increases any kind of harm is rejected, because errors and repeated charges have no common unit.
 
 use std::rc::Rc;
 
 use gameday_analysis::assessment::Assessment;
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use sim_core::condition::Condition;
 use sim_core::harm::Harm;
 use sim_core::metric;

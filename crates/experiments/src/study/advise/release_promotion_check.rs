@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use language::layout::Layout;
+use gameday_spec::layout::Layout;
 use sim_core::harm::Harm;
 use sim_core::metric::{PROMOTED, ROLLED_BACK};
 use sim_core::metric_value::Metric;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use language::schema::{Scenario, Step, split_reference, walk};
+use gameday_spec::schema::{Scenario, Step, split_reference, walk};
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};

@@ -160,10 +160,10 @@ fn downloaded(remote: &RemoteChart, release: &Release, request: &Request) -> Res
 
 /// A render command without its arguments, any of which can be a secret.
 pub(super) fn redacted_command(words: &[String]) -> String {
-    match words {
-        [program, _, ..] => format!("{program} ..."),
-        _ => words.concat(),
-    }
+    // The first word can be a whole command line, by mistake.
+    let mut parts = words.iter().flat_map(|word| word.split_whitespace());
+    let program = parts.next().unwrap_or_default();
+    if parts.next().is_some() { format!("{program} ...") } else { program.to_owned() }
 }
 
 fn output_of(words: &[String], inputs: &[PathBuf], target: &Target) -> Result<Rendered, LoadError> {

@@ -24,7 +24,7 @@ fn policies(imported: &Imported, callee: &str) -> String {
 }
 
 fn not_modelled(imported: &Imported) -> String {
-    imported.load(&[]).scenario.not_modelled.join("\n")
+    Vec::from_iter(imported.load(&[]).scenario.not_modelled.into_iter().map(|entry| entry.0.what)).join("\n")
 }
 
 #[test]

@@ -192,7 +192,7 @@ fn finished_pods_count_only_in_an_object_count_quota() {
     for (resource, pods) in [("pods", 3), ("count/pods", 2)] {
         let quota = object("v1", "ResourceQuota", "team", &format!("spec: {{ hard: {{ {resource}: '3' }} }}"));
         let loaded = manifests(&[&deployment("api", "", "", ""), &done, &quota]).load(&[]);
-        assert_eq!(loaded.inputs.extensions.quotas().next().unwrap().1.pods, Some(pods));
+        assert_eq!(loaded.scenario.quotas[0].pods, Some(pods));
     }
 }
 

@@ -13,7 +13,7 @@ pub(in crate::structure) fn mark_callees(counted: &[Counted], factor: f64, base:
     for endpoint in &model.endpoints {
         let Some(own) = endpoint.base.map(|index| &base.endpoints[endpoint.service][index]) else { continue };
         for site in &own.sites {
-            let is_plain = matches!(own.steps[site.step], language::schema::Step::Call(_));
+            let is_plain = matches!(own.steps[site.step], gameday_spec::schema::Step::Call(_));
             callers
                 .entry(site.service)
                 .or_default()

@@ -1,6 +1,6 @@
 //! Runs the drills of a review on one or two versions of the audited system.
 
-use language::schema::Scenario;
+use gameday_spec::schema::Scenario;
 use sim_core::condition::ConditionKind;
 use sim_core::harm::Harm;
 use sim_core::stats::mean;
@@ -38,7 +38,10 @@ pub(super) struct Outcome {
 }
 
 impl<'a> Bench<'a> {
-    pub(super) fn new(case: &Case<'_>, runner: &'a TrialRunner<'a>) -> Result<Bench<'a>, language::text::Diagnostics> {
+    pub(super) fn new(
+        case: &Case<'_>,
+        runner: &'a TrialRunner<'a>,
+    ) -> Result<Bench<'a>, gameday_spec::text::Diagnostics> {
         let versions = case.versions()?;
         let conditions = Conditions::new(case, versions, true)?;
         let [old, new] = versions.map(|version| conditions.prepare(version, "the system", case.base.folder()));

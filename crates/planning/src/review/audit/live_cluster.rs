@@ -14,17 +14,15 @@ pub(super) const ZONE_SHARE: f64 = 0.4;
 impl Auditor<'_> {
     pub(super) fn audit_nodes_and_zones(&mut self, bench: &Bench<'_>) -> Result<(), Halt> {
         let Ok(loaded) = &bench.sides[0].loaded else { return Ok(()) };
-        let (scenario, extensions) = (&loaded.scenario, &loaded.inputs.extensions);
-        if scenario.services.keys().all(|name| extensions.running(name).is_empty()) {
+        let scenario = &loaded.scenario;
+        if scenario.services.values().all(|service| service.initial_pods().is_empty()) {
             return Ok(());
         }
-        let tree = crate::guessed_values::tree(loaded);
         let mut drills = Vec::new();
         let has_zones = scenario.regions.values().map(|own| u32::from(own.zones)).sum::<u32>() > 1;
         for (region, settings) in scenario.regions.iter().filter(|_| has_zones) {
-            let names = tree.at(&["regions", region]).map_or(&[][..], |own| own.all("zone_names"));
             for zone in 0..settings.zones {
-                let name = names.get(usize::from(zone)).and_then(|own| own.as_string()).unwrap_or(zone.to_string());
+                let name = settings.zone_names.get(usize::from(zone)).cloned().unwrap_or(zone.to_string());
                 drills.push((
                     name.clone(),
                     "zone-cannot-be-lost",
@@ -33,7 +31,7 @@ impl Auditor<'_> {
                 ));
             }
         }
-        for node in extensions.named_nodes(scenario).into_iter().filter(|node| !node.is_down) {
+        for node in scenario.named_nodes().into_iter().filter(|node| !node.is_down) {
             drills.push((
                 node.name.clone(),
                 "node-cannot-be-drained",

@@ -13,9 +13,9 @@ mod weaknesses;
 
 use std::collections::BTreeMap;
 
+use gameday_spec::schema::split_reference;
 use import::layout::Snapshot;
 use import::summary::Position;
-use language::schema::split_reference;
 
 use self::bench::{Bench, Outcome};
 pub use self::results::{Audit, Exposure, TestedRemedy, WeakPoint};

@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use gameday_spec::schema::Service;
+use gameday_spec::text::{Source, key};
 use gameday_syntax::tree::Item;
 use import::changes::{Action, Change};
 use import::layout::Snapshot;
 use import::layout::targets::{Patch, Target};
 use import::summary::Position;
-use language::schema::Service;
-use language::text::{Source, key};
 
 use super::weaknesses::Weakness;
 use crate::review::Side;

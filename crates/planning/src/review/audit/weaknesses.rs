@@ -1,7 +1,7 @@
 //! The weak points that have a usual remedy, and the drills that expose each.
 
+use gameday_spec::schema::Service;
 use import::layout::targets::Remedy;
-use language::schema::Service;
 use models::rollout::Rollout;
 use sim_core::SimDuration;
 

@@ -1,13 +1,16 @@
 //! Tests of HPA settings, of sequences of evaluations, and against a trace from the Kubernetriks simulator. The `hpa-*`
 //! conformance tests check single evaluations against the Kubernetes test suite.
 
-use sim_core::{Bytes, Cores, Ratio, Time};
+use sim_core::{Bytes, Cores, Ratio, SimDuration, Time};
 
 use super::behavior::{Policy, Select};
-use super::measure::{PodMetric, Shared, SharedKind};
+use super::calculator::Tolerances;
+use super::controller::Controller;
+use super::measure::{Measure, PodMetric, Resource, Shared, SharedKind};
+use super::settings::Hpa;
 use super::*;
 use crate::kubernetes::pod::{Phase, Resources};
-use crate::kubernetes::scale::{PodReading, PodSample, Reading, Reason};
+use crate::kubernetes::scale::{PodReading, PodSample, Reading, Reason, Scale, Settings, Signal};
 
 fn secs(secs: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(secs)

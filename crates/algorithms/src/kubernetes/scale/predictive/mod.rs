@@ -22,7 +22,7 @@ use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
 use super::hpa::history::Recommendations;
-use super::hpa::sync_period_default;
+use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::validation::refuse;
 

@@ -1,12 +1,13 @@
 //! Explains lost writes, stale reads and replication lag.
 
-use language::layout::Caller;
+use gameday_spec::layout::Caller;
 use models::chaos::{Hits, Named};
+use models::component::ComponentId;
 use models::component::database::replication::Replication;
 use models::component::database::{Database, Persistence};
-use models::component::{Component, ComponentId};
 use models::requests::attribution::Part;
 use models::service::ServiceId;
+use models::spec::Component;
 use sim_core::metric;
 
 use super::{Chain, Finding, LOOKBACK, duration, rise};

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
-use models::component::{Component, ComponentId, Queue, Stream};
+use models::component::{ComponentId, Queue, Stream};
 use models::requests::attribution::{Held, Kind, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
+use models::spec::Component;
 use models::world::Gauge;
 use sim_core::metric;
 use sim_core::root_cause::{Evidence, Metastable};

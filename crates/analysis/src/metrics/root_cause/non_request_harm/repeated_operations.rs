@@ -1,9 +1,10 @@
 //! Traces repeated operations to the retries, hedges or redeliveries of their callers.
 
-use language::layout::Caller;
-use models::component::{Component, ComponentId};
+use gameday_spec::layout::Caller;
+use models::component::ComponentId;
 use models::requests::attribution::{Part, Repeat};
 use models::requests::plan::SiteId;
+use models::spec::Component;
 use sim_core::root_cause::Evidence;
 
 use super::{Chain, RISEN};

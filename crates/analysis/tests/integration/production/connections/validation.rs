@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use language::text::Source;
-use language::validate::{caveats, connection_hazards};
+use gameday_spec::text::Source;
+use gameday_spec::validate::{caveats, connection_hazards};
 
 use super::load;
 

@@ -1,7 +1,8 @@
 //! Tests every fault against every kind of target. Each combination must change the results, unless `gameday check`
 //! reports that it cannot.
 
-use language::Loaded;
+use gameday_spec::Loaded;
+use models::spec::Disruption;
 use sim_core::results::Results;
 
 use crate::support::incident_scenarios::path;
@@ -85,7 +86,7 @@ fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
         Err(errors) if errors.render(false).contains("E007") => return Ok(Cell::Rejected),
         Err(errors) => return Err(format!("{fault} is malformed: {}", errors.render(false))),
     };
-    let warnings = language::validate::ineffective_faults(&loaded.scenario);
+    let warnings = gameday_spec::validate::ineffective_faults(&loaded.scenario);
     let is_warned = warnings.iter().any(|warning| warning.message.contains("has no effect"));
     let is_bypassed = warnings.iter().any(|warning| warning.message.contains("does not affect calls"));
     match (is_warned, differs(healthy, &simulate(&loaded))) {
@@ -137,11 +138,8 @@ fn no_fault_on_a_component_is_silently_ignored() {
 
 #[test]
 fn the_fault_list_of_these_tests_includes_every_declared_fault_kind() {
-    let source = include_str!("../../../../../../models/src/chaos/mod.rs");
-    let list = source.split("pub enum Disruption: Settings {").nth(1).unwrap().split('}').next().unwrap();
-    let declared = list.lines().map(str::trim).filter(|line| !line.starts_with("///") && !line.is_empty());
     let name = |text: &'static str| text.split('(').next().unwrap();
-    let mut declared: Vec<&str> = declared.map(name).collect();
+    let mut declared: Vec<&str> = Disruption::LIST.iter().map(|listing| listing.name).collect();
     let mut covered: Vec<&str> = FAULTS.iter().map(|(what, _)| name(what)).chain(UNTARGETED).collect();
     declared.sort_unstable();
     covered.sort_unstable();

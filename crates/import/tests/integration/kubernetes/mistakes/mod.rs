@@ -153,5 +153,5 @@ fn a_manifest_mistake_is_recorded_in_the_imported_scenario_with_its_line_and_fie
     let scenario = manifests(&[&shop(&[("key: mode", "key: speed")], &[])]).load(&[]).scenario;
     let expected = "all.yaml:45: Deployment api: spec.template.spec.containers[api].env[MODE].valueFrom.configMapKeyRef\
                     .key (the ConfigMap settings has no key speed, so the pod never starts)";
-    assert_eq!(scenario.not_modelled, [expected]);
+    assert_eq!(Vec::from_iter(scenario.not_modelled.iter().map(|entry| &entry.0.what)), [expected]);
 }

@@ -1,0 +1,103 @@
+//! Detects the limitations of the models that can turn a failure into a pass in this scenario.
+
+use models::spec::Component;
+
+use super::gaps::KnownGap;
+use crate::schema::{Exposure, Fault, Scenario, Step, walk};
+use crate::text::{Code, Problem, key};
+
+pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
+    let mut gaps = Vec::new();
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        gaps.extend(idle_connections(scenario, index, fault));
+        gaps.extend(connections_to_lost_primary(scenario, index, fault));
+        gaps.extend(slow_metric_source(scenario, index, fault));
+    }
+    gaps.extend(locking_migrations(scenario));
+    gaps
+}
+
+fn gap(path: String, message: String, help: &str, service: &str, event: Exposure) -> KnownGap {
+    KnownGap::new(Problem::new(Code::Unmeasured, path, message).help(help), Some(service), &[event])
+}
+
+/// Long-lived clients send nothing once they are connected, so they do not notice a server that keeps their
+/// connections open but no longer works.
+fn idle_connections(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
+    let keeps_connections = fault.what.properties().keeps_connections_open;
+    let service = fault.target.service.as_deref().filter(|_| keeps_connections)?;
+    let only_connect = !scenario.workloads.is_empty() && scenario.workloads.values().all(|own| own.clients.is_some());
+    let message =
+        format!("connected clients send no messages, so they do not notice {} on {service}", fault.what.name());
+    let help = "add a workload with a `rate` for their messages";
+    only_connect.then(|| gap(format!("faults[{index}].what"), message, help, service, Exposure::Fault))
+}
+
+/// Calls that are balanced per request follow a failover at once. A real client of a database keeps using its
+/// connection until TCP gives up, if the old primary is lost without a reset.
+fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
+    let is_silent = fault.what.properties().is_silent;
+    let name = fault.target.service.as_deref().filter(|_| is_silent)?;
+    let service = scenario.services.get(name)?;
+    let is_database = |(component, settings): (&String, &Component)| {
+        matches!(settings, Component::Database(_)) && scenario.keeps(service, component)
+    };
+    let mut clients = scenario.services.values().filter_map(|caller| caller.upstreams.get(name));
+    let has_connections = clients.any(|client| client.is_balanced_per_request());
+    let is_exposed = has_connections && service.replica_count() > 1 && scenario.components.iter().any(is_database);
+    let message = format!(
+        "the callers of {name} follow a failover at once, but real ones can keep their connection to a lost primary \
+         for 15 minutes"
+    );
+    let help = match super::connections::has_one_primary(scenario, name, service) {
+        true => "set `balancing: L4` on those connections",
+        false => "test those connections with `balancing: L4`, on one shard with `reads: Leader`",
+    };
+    is_exposed.then(|| gap(format!("faults[{index}].what"), message, help, name, Exposure::Fault))
+}
+
+/// The queries of an autoscaler take no time, so they never time out.
+fn slow_metric_source(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
+    let is_slow = fault.what.properties().slowdown.is_some();
+    let source = fault.target.service.as_deref().filter(|_| is_slow)?;
+    let (scaled, _) = scenario.services.iter().find(|(name, service)| {
+        let sources = service.metric_sources(name);
+        sources.iter().any(|own| own.source.service.as_deref() == Some(source))
+    })?;
+    let message =
+        format!("the autoscaler of {scaled} does not notice that {source} is slow, but its queries can time out");
+    let help = "use `Pause` to test queries that time out";
+    Some(gap(format!("faults[{index}].what"), message, help, source, Exposure::Fault))
+}
+
+/// A transaction holds up a migration only from its first query, but a `Sleep` before that may stand for a long query.
+fn locking_migrations(scenario: &Scenario) -> impl Iterator<Item = KnownGap> {
+    scenario.releases.iter().enumerate().filter_map(|(index, release)| {
+        let migration = release.version.migration.as_ref().filter(|migration| migration.locks)?;
+        let holder = long_transaction(scenario, &migration.of)?;
+        let message = format!(
+            "the migration of {} does not wait for the transactions of {holder} while they sleep before their first query",
+            key(&migration.of)
+        );
+        let help =
+            "if that `Sleep` stands for a query, put a call to the database before it";
+        let path = format!("releases[{index}].version.migration");
+        Some(gap(path, message, help, &release.service, Exposure::Release))
+    })
+}
+
+/// The first service that waits, in a `Sleep` step, at the start of a transaction of `database`.
+fn long_transaction<'a>(scenario: &'a Scenario, database: &str) -> Option<&'a String> {
+    let waits = |step: &Step| {
+        let Step::Use(usage) = step else { return false };
+        usage.of == database
+            && usage.to.as_deref() == Some("transaction")
+            && matches!(usage.steps.iter().find(|nested| !matches!(nested, Step::Work(_))), Some(Step::Sleep(_)))
+    };
+    let (name, _) = scenario.services.iter().find(|(_, service)| {
+        let mut found = false;
+        service.endpoints.values().for_each(|steps| walk("", steps, &mut |_, step| found |= waits(step)));
+        found
+    })?;
+    Some(name)
+}

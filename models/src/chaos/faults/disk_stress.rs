@@ -1,0 +1,53 @@
+//! Slow disks: I/O waits on the target pods take longer.
+//!
+//! `Sleep` steps represent I/O waits. A wait that has already started keeps its duration. Members of a store take
+//! longer to persist their writes.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{SettingsError, forward_check};
+
+use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
+use crate::consensus::MemberFault;
+use crate::service::Effect;
+use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
+use crate::world::World;
+
+/// Slow disks: I/O waits (`Sleep` steps) take longer by this factor, as in `DiskStress(10.0)`.
+///
+/// Limitations: waits that have already started keep their length.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(transparent)]
+pub struct DiskStress(pub f64);
+
+impl Settings for DiskStress {
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_factor(self.0)
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Pods
+    }
+
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            needs: Some(Prerequisite::Sleep),
+            slowdown: Some(Slowdown::Factor(self.0)),
+            ..Properties::causing(&[Impact::Slowdown(self.0)])
+        }
+    }
+}
+
+impl Disrupt for DiskStress {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.apply_effect(cx, injection, Effect::Disk(self.0));
+        world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Disk(self.0));
+    }
+}

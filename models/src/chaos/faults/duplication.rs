@@ -1,0 +1,50 @@
+//! Request duplication: requests are delivered and executed twice, as with an at-least-once transport or a retrying
+//! proxy.
+//!
+//! The caller uses the first response and ignores the second. The cost is the second execution and its downstream
+//! calls.
+//!
+//! Not modelled: duplicate responses, which cost nothing.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
+
+use crate::chaos::network_rules::Disturbance;
+use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
+use crate::spec::{Impact, Prerequisite, Properties, ReplicationReach};
+use crate::world::World;
+
+/// Request duplication: this percentage of requests is delivered twice, as in `Duplication("10%")`.
+///
+/// Limitations: responses are not duplicated.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(transparent)]
+pub struct Duplication(pub Ratio);
+
+impl Settings for Duplication {
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_share("", self.0)
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Messages
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            needs: Some(Prerequisite::Requests),
+            reaches: ReplicationReach::Everything,
+            ..Properties::causing(&[Impact::Other])
+        }
+    }
+}
+
+impl Disrupt for Duplication {
+    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.chaos.disturb(injection, false, Disturbance::Duplication(self.0.fraction()));
+    }
+}

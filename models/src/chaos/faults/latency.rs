@@ -1,0 +1,93 @@
+//! Network latency injection, like `tc netem delay`, Toxiproxy's latency toxic or Netflix's Latency Monkey.
+//!
+//! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
+//! only messages to the target are affected, so a call is delayed once. The responses to the target's own calls are
+//! also messages to the target, so they are delayed too, unless `from` restricts the fault to one sender. Messages
+//! between Raft members get the mean delay.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{Distribution, Ratio, Recordings, Sampler, SettingsError, forward_check};
+
+use crate::chaos::network_rules::Disturbance;
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
+use crate::spec::{Impact, Properties, ReplicationReach, Slowdown};
+use crate::world::World;
+
+/// Network latency injection: delays messages to the target.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Latency {
+    /// Distribution of the delay added to each affected message. Without `from` in the fault, the responses to the
+    /// target's own calls are delayed too, so one request can be delayed several times. To delay only the calls from
+    /// web to stock, write `target: (service: "stock"), from: (service: "web")`. Upstream: Chaos Mesh `delay.latency`.
+    pub delay: Distribution,
+    /// Percentage of messages that are delayed. Default: 100%.
+    #[serde(default = "all")]
+    pub share: Ratio,
+    /// Whether the reverse direction is also delayed. Default: false.
+    #[serde(default)]
+    pub both_ways: bool,
+}
+
+pub(super) fn all() -> Ratio {
+    Ratio::ONE
+}
+
+impl Settings for Latency {
+    fn validate(&self) -> Result<(), SettingsError> {
+        self.delay.validate().map_err(|error| error.under("delay"))?;
+        check_share("share", self.share)
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Messages
+    }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
+    fn distribution(&self) -> Option<&Distribution> {
+        Some(&self.delay)
+    }
+
+    fn properties(&self) -> Properties {
+        // The samples of a recorded delay are not loaded yet.
+        let mean = if self.delay.recordings().is_empty() { self.delay.mean(&Recordings::default()) } else { None };
+        Properties {
+            slowdown: Some(Slowdown::Unstated),
+            reaches: ReplicationReach::Raft,
+            ..Properties::causing(&[Impact::Delay(mean.unwrap_or(f64::INFINITY))])
+        }
+    }
+}
+
+impl Build<dyn Disrupt> for Latency {
+    fn build(&self, context: &BuildContext) -> Box<dyn Disrupt> {
+        let delay = self.delay.sampler(&context.recordings);
+        Box::new(AddLatency { delay, share: self.share.fraction(), both_ways: self.both_ways })
+    }
+}
+
+#[derive(Clone)]
+struct AddLatency {
+    delay: Sampler,
+    share: f64,
+    both_ways: bool,
+}
+
+impl Disrupt for AddLatency {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        let disturbance = Disturbance::Latency { delay: self.delay.clone(), share: self.share };
+        world.chaos.disturb(injection, self.both_ways, disturbance);
+        world.delay_members(cx);
+    }
+}

@@ -1,0 +1,45 @@
+//! Memory stress: another process takes memory in the target pods' containers.
+//!
+//! The usual mechanisms then apply: an OOM kill at the memory limit, repeated after each restart while too little
+//! memory is left, and kubelet eviction under node memory pressure. The service must declare its memory.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::Bytes;
+use sim_core::sim::Cx;
+
+use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
+use crate::service::Effect;
+use crate::spec::{Impact, Properties};
+use crate::world::World;
+
+/// Memory stress: another process takes this much memory in each target pod, as in `MemoryStress("300MiB")`.
+///
+/// Limitations: the service must declare its `memory`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(transparent)]
+pub struct MemoryStress(pub Bytes);
+
+impl Settings for MemoryStress {
+    fn hits(&self) -> Hits {
+        Hits::Pods
+    }
+
+    fn replaced(&self) -> Replaced {
+        Replaced::Pods
+    }
+
+    fn needs_memory(&self) -> bool {
+        true
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { affects_containers: true, ..Properties::causing(&[Impact::Outage]) }
+    }
+}
+
+impl Disrupt for MemoryStress {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.apply_effect(cx, injection, Effect::Memory(self.0.count()));
+    }
+}

@@ -1,0 +1,56 @@
+//! Packet loss: lost messages are retransmitted after at least 200 ms, with exponential backoff.
+//!
+//! Callers see loss as latency, because the transport gives up only after many minutes.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
+
+use crate::chaos::network_rules::Disturbance;
+use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
+use crate::spec::{Impact, Properties};
+use crate::world::World;
+
+/// Packet loss: messages to the target are lost and retransmitted.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Loss {
+    /// Percentage of transmissions that are lost; less than 100%. Upstream: Chaos Mesh `loss.loss`.
+    pub share: Ratio,
+    /// Whether the reverse direction is also affected. Default: false.
+    #[serde(default)]
+    pub both_ways: bool,
+}
+
+impl Settings for Loss {
+    fn validate(&self) -> Result<(), SettingsError> {
+        match self.share {
+            Ratio::ONE => Err(SettingsError::at(
+                "share",
+                format_args!("must be less than 100%; use Partition to block all messages"),
+            )),
+            share => check_share("share", share),
+        }
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Messages
+    }
+
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
+    fn properties(&self) -> Properties {
+        Properties::causing(&[Impact::PacketLoss(self.share.fraction())])
+    }
+}
+
+impl Disrupt for Loss {
+    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.chaos.disturb(injection, self.both_ways, Disturbance::Loss(self.share.fraction()));
+    }
+}

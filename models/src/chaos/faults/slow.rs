@@ -1,0 +1,68 @@
+//! Slowdown: work on the target pods takes longer, as with a noisy neighbour, CPU throttling or a debug build.
+//!
+//! Work that has already started keeps its speed. Pods that start later are unaffected.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{SettingsError, forward_check};
+
+use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
+use crate::service::Effect;
+use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
+use crate::world::World;
+
+/// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
+/// `Sleep` steps do too.
+///
+/// Limitations: work that has already started keeps its speed.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(transparent)]
+pub struct Slow(pub f64);
+
+impl Settings for Slow {
+    fn validate(&self) -> Result<(), SettingsError> {
+        check_factor(self.0)
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Pods
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            needs: Some(Prerequisite::Work),
+            slowdown: Some(Slowdown::Factor(self.0)),
+            affects_containers: true,
+            keeps_connections_open: true,
+            ..Properties::causing(&[Impact::Slowdown(self.0)])
+        }
+    }
+}
+
+impl Disrupt for Slow {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.apply_effect(cx, injection, Effect::Slow(self.0));
+    }
+}
+
+/// A [`Slow`] fault with `whole: true`: both CPU work and `Sleep` steps take longer by the factor.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct SlowResponse(Slow);
+
+impl SlowResponse {
+    /// Extends `slow` to the waits of the target pods.
+    pub fn new(slow: Slow) -> SlowResponse {
+        SlowResponse(slow)
+    }
+}
+
+impl Disrupt for SlowResponse {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        let Slow(factor) = self.0;
+        world.apply_effect(cx, injection, Effect::Slow(factor));
+        world.apply_effect(cx, injection, Effect::Disk(factor));
+    }
+}

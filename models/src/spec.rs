@@ -1,0 +1,14 @@
+//! The scenario types of the models that can grow, which gameday itself uses. They are not offered to programs: the
+//! types with the same names in the other modules are their released forms.
+
+pub use gameday_algorithms::spec::*;
+
+pub use crate::chaos::faults::Disruption;
+pub use crate::chaos::faults::drain::DrainFault;
+pub use crate::chaos::operator::kinds::OperatorAction;
+pub use crate::chaos::properties::{Impact, NodeLoss, Prerequisite, Properties, ReplicationReach, Slowdown};
+pub use crate::chaos::schedule::{On, Schedule};
+pub use crate::chaos::trigger::Trigger;
+pub use crate::component::kinds::Component;
+pub use crate::component::pool::client_side::Pool;
+pub use crate::service::queue::Discipline;

@@ -1,0 +1,135 @@
+//! Checks that a scenario loses nothing in its released form, whatever a program does with it.
+
+use std::path::Path;
+
+use indexmap::IndexMap;
+use language::extensions::Setting;
+use language::schema::{Allowance, Exposure, Fault, Pod, PodOwner, Quota, Scenario};
+use language::text::Source;
+use language::{DataFiles, Loaded};
+use models::chaos::{Crash, Disruption};
+use models::scale::Autoscaler;
+
+use crate::support::{digest, load};
+
+const NEWER_SETTINGS: &str = include_str!("newer_settings.ron");
+const SHOP: &str = r#"Scenario(
+    name: "Shop", duration: "10s",
+    services: { "shop": (endpoints: { "buy": [Work("5ms")] }) },
+    workloads: { "users": (to: "shop/buy", rate: "10/s") },
+)"#;
+
+fn newer_settings() -> Loaded {
+    language::parse(&Source::new("newer.ron", NEWER_SETTINGS), Path::new("")).unwrap()
+}
+
+fn shop(overrides: &[&str]) -> Source {
+    overrides.iter().fold(Source::new("shop.ron", SHOP), |source, text| source.set(text).unwrap())
+}
+
+#[test]
+fn every_library_scenario_is_the_same_after_a_conversion_in_both_directions() {
+    for (name, _) in scenarios::built_in::all() {
+        let internal = gameday_test_support::load_built_in(name);
+        let released = load(name, &[]);
+        assert!(language::internal_parts(&released.scenario, &released.inputs).0 == internal.scenario, "{name}");
+    }
+}
+
+#[test]
+fn every_newer_setting_is_the_same_after_a_conversion_in_both_directions() {
+    let internal = gameday_spec::parse(&Source::new("newer.ron", NEWER_SETTINGS), Path::new("")).unwrap();
+    let released = newer_settings();
+
+    assert_eq!(language::internal_parts(&released.scenario, &released.inputs).0, internal.scenario);
+    assert_eq!(released.written(), internal.scenario.written());
+    assert_eq!(released.identity(), internal.identity());
+    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 33);
+}
+
+#[test]
+fn a_program_reads_newer_settings_by_their_path() {
+    let Loaded { scenario, inputs, .. } = newer_settings();
+    let extensions = &inputs.extensions;
+    let quotas = Setting::<IndexMap<String, Quota>>::new("Scenario", "quotas", "");
+    let pod = Setting::<Pod>::new("Version", "releases.*.version.pod", "");
+
+    assert_eq!([0, 1].map(|fault| extensions.slows_whole_response(fault)), [true, false]);
+    assert_eq!(
+        extensions.get(&Setting::new("Service", "services.*.owner", ""), "services.agent"),
+        Some(&PodOwner::DaemonSet)
+    );
+    assert_eq!(extensions.get(&quotas, "").unwrap()["team"].pods, Some(8));
+    assert_eq!(extensions.get(&pod, "releases[0].version").unwrap().cpu, "2".parse().ok());
+    assert_eq!(inputs.allowances(), [Allowance::Restarts("shop".to_owned())]);
+    assert_eq!(scenario.open_unknowns(&inputs)[0].0, "speed");
+    assert_eq!(scenario.declared_gaps(&inputs)[0].exposed_by, [Exposure::Scaling]);
+    assert_eq!((scenario.faults[0].target.zone, scenario.faults[2].target.node), (Some(1), Some(1)));
+}
+
+#[test]
+fn a_program_that_edits_a_scenario_keeps_the_settings_that_still_have_an_owner() {
+    let mut edited = newer_settings();
+    edited.scenario.faults.truncate(2);
+    edited.scenario.faults[1].what = Disruption::Crash(Crash {});
+    edited.scenario.services.shift_remove("agent");
+    edited.scenario.not_modelled[0] = "another hook".to_owned();
+
+    let (whole, _) = language::internal_parts(&edited.scenario, &edited.inputs);
+    assert!(whole.faults[0].whole);
+    assert_eq!(whole.faults[1].what.name(), "Crash");
+    assert!(!whole.services.contains_key("agent"));
+    assert_eq!(whole.not_modelled[0], gameday_spec::schema::GapEntry::plain("another hook"));
+}
+
+#[test]
+fn removing_and_copying_an_extension_changes_the_run() {
+    let faults = r#"faults=[(what: Slow(9.0), when: At("1s"), whole: true), (what: Slow(9.0), when: At("5s"))]"#;
+    let source = shop(&[faults, r#"services.shop.endpoints.buy=[Sleep("5ms")]"#]);
+    let load = |source: &Source| language::parse(source, Path::new("")).unwrap();
+
+    let mut moved = load(&source);
+    moved.inputs.extensions.copy("faults[0]", "faults[1]");
+    moved.inputs.extensions.remove("faults[0]");
+
+    let written = source.clone().set("faults[0].whole=false").unwrap().set("faults[1].whole=true").unwrap();
+    assert_eq!(digest(&moved), digest(&load(&written)));
+    assert_ne!(digest(&moved), digest(&load(&source)));
+}
+
+#[test]
+fn a_function_that_cannot_return_a_newer_setting_rejects_it_unless_it_only_affects_the_verdict() {
+    let error = Scenario::from_source(&shop(&["services.shop.owner=Nobody"])).unwrap_err();
+    assert_eq!(error.message, "unexpected field `owner`");
+    assert!(language::text::deserialize::<Pod>(&Source::new("", "(preempts: false)")).is_err());
+    assert!(Fault::from_source(&Source::new("", r#"(what: Slow(2.0), when: At("1s"), whole: true)"#)).is_err());
+
+    let source = shop(&["allow=[Abort]", r#"not_modelled=[(what: "a hook", exposed_by: [Release])]"#]);
+    let scenario = Scenario::from_source(&source).unwrap();
+    assert_eq!(scenario.not_modelled, ["a hook"]);
+    assert_eq!(Scenario::from_source(&Source::new("", scenario.written())).unwrap(), scenario);
+
+    let checked = language::check(scenario, &source, DataFiles::in_folder(Path::new(""))).unwrap();
+    assert_eq!(checked.inputs.allowances(), [Allowance::Abort]);
+}
+
+#[test]
+fn a_strategy_that_was_released_as_a_plug_in_is_still_a_custom_variant() {
+    let source = shop(&["services.shop.autoscaler=Jobs()", "services.shop.proxy=(maxconn: 1)"]);
+    let scenario = Scenario::from_source(&source).unwrap();
+
+    assert!(matches!(&scenario.services["shop"].autoscaler, Autoscaler::Custom(custom) if custom.name() == "Jobs"));
+    assert!(Autoscaler::LIST.iter().all(|listing| listing.name != "Jobs"));
+    assert!(scenario.written().contains("autoscaler: Jobs("));
+}
+
+#[test]
+fn check_reads_the_newer_settings_of_a_text_that_is_still_to_be_composed() {
+    let text =
+        SHOP.replace("duration: \"10s\",", r#"params: { "time": "10s" }, duration: Param("time"), allow: [Abort],"#);
+    let source = Source::new("shop.ron", text);
+    let files = DataFiles::in_folder(Path::new(""));
+    let scenario = language::Template::new(source.clone(), files).unwrap().scenario().clone();
+
+    assert_eq!(language::check(scenario, &source, files).unwrap().inputs.allowances(), [Allowance::Abort]);
+}

@@ -1,0 +1,45 @@
+//! Checks that the released functions, the binary and commit afe42d22 simulate the same events.
+
+use std::process::Command;
+
+use gameday_test_support::{TempFolder, repository, sampled, sampled_library};
+
+use crate::support::{digest, load};
+
+fn digest_of_binary(scenario: &str, overrides: &[&str]) -> String {
+    let folder = TempFolder::new("digest", "empty", "");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_gameday"));
+    command.current_dir(folder.path()).args(["run", scenario, "--no-report", "--format", "json"]);
+    for text in overrides {
+        command.args(["--set", text]);
+    }
+
+    let output = command.output().unwrap();
+    let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    summary["digest"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn each_library_scenario_has_the_same_digest_through_the_released_functions_and_the_binary() {
+    for (name, overrides) in sampled_library() {
+        assert_eq!(digest(&load(name, overrides)), digest_of_binary(name, overrides), "{name}");
+    }
+}
+
+#[test]
+fn every_newer_setting_has_the_same_digest_through_the_released_functions_and_the_binary() {
+    let file = repository().join("tests/released/newer_settings.ron");
+    let file = file.to_str().unwrap();
+    assert_eq!(digest(&load(file, &[])), digest_of_binary(file, &[]));
+}
+
+/// A change to the simulation that is meant to alter a digest removes its line from the fixture, and gives the reason
+/// in the changelog.
+#[test]
+fn library_scenarios_keep_the_digests_of_afe42d22() {
+    let recorded = include_str!("../fixtures/format-3-afe42d22/digests.txt");
+    for line in sampled("scenarios", recorded.lines()) {
+        let [name, expected, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        assert_eq!(digest(&load(name, &["replications=1"])), expected, "{name}");
+    }
+}
