@@ -23,7 +23,7 @@ const SCALED_GROUPS: &str = r#"Scenario(
             autoscaler: QueueLength(min: 1, max: 5, queue: "jobs", average: 5, source: (age: "0s")),
         ),
     },
-    workloads: { "users": (to: "api/post", rate: "10/s") },
+    workloads: { "users": (to: "api/post", rate: Steps([("0s", "0/s"), ("40s", "10/s")])) },
 )"#;
 
 fn parsed(text: &str) -> Scenario {

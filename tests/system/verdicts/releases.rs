@@ -122,7 +122,7 @@ fn an_unfinished_canary_is_inconclusive_whichever_setting_makes_its_version_diff
     let verdict = |options: &str| json(&scratch, &format!("run s.ron --no-report {options}")).1["verdict"].take();
     let limited = r#"--set releases[0].version.pod=(cpu_limit:"100m")"#;
 
-    assert_eq!(verdict(""), "pass");
+    assert_eq!(verdict("--set releases[0].version.latency=1.0"), "pass");
     assert_eq!(verdict("--set releases[0].version.latency=3.0"), "inconclusive");
     assert_eq!(verdict(limited), "inconclusive");
     assert_eq!(verdict(r#"--set releases[0].version.probes=(liveness:())"#), "inconclusive");

@@ -347,10 +347,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(
-            inferred,
-            ["condition", "stays_for", "counts", "tracing", "owner", "key", "lock_timeout", "http_metrics"]
-        );
+        assert_eq!(inferred, ["tracing", "key", "http_metrics"]);
     }
 
     #[test]

@@ -56,6 +56,7 @@ fn fixture(component: &str) -> (&'static str, Place) {
 fn policy(name: &str) -> String {
     let settings = match name {
         "Timeout" | "Deadline" => r#""60ms""#,
+        "ConnectTimeout" => r#"after: "60ms""#,
         "Bulkhead" => "at_once: 1, queue: 2",
         "RateLimit" => r#"by: TokenBucket(rate: "5/s")"#,
         "AdaptiveConcurrency" => "by: Vegas()",

@@ -191,8 +191,8 @@ mod tests {
 
     #[test]
     fn a_redacted_diff_has_no_context() {
-        let old = "key: SECRET\nreplicas: 1\nenv:\n  A: SECRET\n";
-        let new = "key: SECRET\nreplicas: 2\nenv:\n  A: SECRET\nrestart: always\nb: {c: 1}\n";
+        let old = "key: HUSHED\nreplicas: 1\nenv:\n  A: HUSHED\n";
+        let new = "key: HUSHED\nreplicas: 2\nenv:\n  A: HUSHED\nrestart: always\nb: {c: 1}\n";
         let hunks = "@@ -2 +2 @@\n-replicas: 1\n+replicas: 2\n@@ -4,0 +5,2 @@\n+restart: always\n+b: {c: 1}\n";
         assert_eq!(redacted_hunks(old, new), hunks);
         assert_eq!(redacted_hunks("", "a: b\n"), "@@ -0,0 +1 @@\n+a: b\n");
@@ -202,12 +202,12 @@ mod tests {
     #[test]
     fn a_redacted_diff_hides_the_rest_of_a_changed_line() {
         for (old, new, removed, added) in [
-            ("  n: 1 # SECRET\r", "  n: 2 # SECRET\r", "  n: 1 ...\r", "  n: 2 ...\r"),
-            ("{a: SECRET, n: 1, b: 7}", "{a: SECRET, n: 2, b: 7}", "... n: 1...", "... n: 2..."),
-            (r#"{"a":"SECRET","n":1}"#, r#"{"a":"SECRET","n":2}"#, r#"..."n":1}"#, r#"..."n":2}"#),
-            ("{a: 1, b: SECRET, c: 1}", "{a: 2, b: SECRET, c: 2}", "{a: 1... c: 1}", "{a: 2... c: 2}"),
+            ("  n: 1 # HUSHED\r", "  n: 2 # HUSHED\r", "  n: 1 ...\r", "  n: 2 ...\r"),
+            ("{a: HUSHED, n: 1, b: 7}", "{a: HUSHED, n: 2, b: 7}", "... n: 1...", "... n: 2..."),
+            (r#"{"a":"HUSHED","n":1}"#, r#"{"a":"HUSHED","n":2}"#, r#"..."n":1}"#, r#"..."n":2}"#),
+            ("{a: 1, b: HUSHED, c: 1}", "{a: 2, b: HUSHED, c: 2}", "{a: 1... c: 1}", "{a: 2... c: 2}"),
             ("web: {a: web}", "web: {n: 2, a: web}", "web: {...", "web: {n: 2, ..."),
-            ("n: SECRET", "n: 2", "n: ...", "n: 2"),
+            ("n: HUSHED", "n: 2", "n: ...", "n: 2"),
         ] {
             let hunks = redacted_hunks(&format!("{old}\n"), &format!("{new}\n"));
             assert_eq!(hunks, format!("@@ -1 +1 @@\n-{removed}\n+{added}\n"));
@@ -217,18 +217,18 @@ mod tests {
     #[test]
     fn a_redacted_diff_hides_a_value_that_seems_to_have_moved() {
         for (old, new) in [
-            ("n: 1 #SECRET\n", "n: 2 #SECRET\nm: 1 x\n"),
-            ("{a: SECRET}\nb\nc\n", "x\nb\nc\n{a: SECRET, n: 2}\nb\nc\n"),
-            ("[1, 1, 1, SECRET]\n", "[SECRET, 1, 1, 1]\n"),
+            ("n: 1 #HUSHED\n", "n: 2 #HUSHED\nm: 1 x\n"),
+            ("{a: HUSHED}\nb\nc\n", "x\nb\nc\n{a: HUSHED, n: 2}\nb\nc\n"),
+            ("[1, 1, 1, HUSHED]\n", "[HUSHED, 1, 1, 1]\n"),
         ] {
             let hunks = redacted_hunks(old, new);
-            assert!(hunks.contains("...") && !hunks.contains("SECRET"), "{hunks}");
+            assert!(hunks.contains("...") && !hunks.contains("HUSHED"), "{hunks}");
         }
     }
 
     #[test]
     fn a_redacted_diff_hides_a_last_line_that_only_gains_its_newline() {
-        for last in ["  A: SECRET", "  - 'SECRET:'"] {
+        for last in ["  A: HUSHED", "  - 'HUSHED:'"] {
             let hunks = redacted_hunks(&format!("env:\n{last}"), &format!("env:\n{last}\nrestart: always\n"));
             assert_eq!(hunks, "@@ -2 +2,2 @@\n-  ...\n\\ No newline at end of file\n+  ...\n+restart: always\n");
         }

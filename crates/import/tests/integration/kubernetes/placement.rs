@@ -114,8 +114,8 @@ fn node_objects_keep_their_size_zones_and_taints() {
         &object("apps/v1", "DaemonSet", "agent", &format!("spec: {{ {} }}", template("agent", "", ""))),
         &load_balancer(),
     ]);
-    assert_has(&imported, r#"regions={ "main": (zones: 2) }"#);
-    assert_has(&imported, r#"nodes.nodes=(count: 2, cpu: "3920m", memory: "15GiB", pods: 58)"#);
+    assert_has(&imported, r#"regions={ "main": (zones: 2, zone_names: ["a", "b"]) }"#);
+    assert_has(&imported, r#"nodes.nodes=(count: 2, cpu: "3920m", memory: "15GiB", pods: 58, names: ["n1", "n2"])"#);
     assert_has(&imported, "services.agent.replicas=2");
     assert_eq!([0, 1].map(|zone| without_zone(&imported, zone)), [0.0, 1.0]);
 }
@@ -128,7 +128,7 @@ fn karpenter_node_pool_sets_the_zones_and_the_maximum_node_count() {
                 {{ key: karpenter.sh/capacity-type, operator: In, values: [on-demand] }}] }} }} }}"
     );
     let imported = manifests(&[&object("karpenter.sh/v1", "NodePool", "main", &pool), &deployment("api", "", "", "")]);
-    assert_has(&imported, r#"regions={ "main": (zones: 2) }"#);
+    assert_has(&imported, r#"regions={ "main": (zones: 2, zone_names: ["a", "b"]) }"#);
     assert_has(&imported, "nodes.main.scale=(min: 4, max: 10)");
     assert_reports(&imported, "disruption", "not consolidated");
     assert_eq!(imported.draft.omissions().len(), 1);

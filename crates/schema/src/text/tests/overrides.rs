@@ -67,7 +67,7 @@ fn invalid_overrides_are_explained() {
     1 | servces.shop.replicas=3
       | ^^^^^^^ at servces
       |
-      = help: did you mean `services`? (known: name, duration, services, workloads, allow, unknowns, quotas, extends, defaults, params, set, environments, experiments, environment, experiment)
+      = help: did you mean `services`? (known: name, duration, services, workloads, extends, defaults, params, set, environments, experiments, environment, experiment)
 
     error[E001]: unexpected field `replica` in `Service`
      --> --set:1:15
@@ -75,7 +75,7 @@ fn invalid_overrides_are_explained() {
     1 | services.shop.replica=3
       |               ^^^^^^^ at services.shop.replica
       |
-      = help: did you mean `replicas`? (known: replicas, speed, balancer, autoscaler, endpoints, role, running, owner, shared_budget)
+      = help: did you mean `replicas`? (known: replicas, speed, balancer, autoscaler, endpoints)
 
     error[E017]: no `shpo` in `services`
      --> --set:1:10

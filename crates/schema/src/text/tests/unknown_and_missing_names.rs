@@ -34,7 +34,7 @@ fn diagnostics_explain_unknown_and_missing_fields_and_variants() {
     4 |     duratoin: "30min",
       |     ^^^^^^^^ at duratoin
       |
-      = help: did you mean `duration`? (known: name, duration, services, workloads, allow, unknowns, quotas, extends, defaults, params, set, environments, experiments, environment, experiment)
+      = help: did you mean `duration`? (known: name, duration, services, workloads, extends, defaults, params, set, environments, experiments, environment, experiment)
 
     error[E001]: unexpected field `sigma` in `LogNormal`
       --> shop.ron:10:63
