@@ -129,7 +129,7 @@ impl EffectCheck<'_> {
             Prerequisite::Requests => (
                 target.service.is_some() && !self.any_service(|name, _| self.is_called(name) || self.has_queue(name)),
                 "no workload, service or queue sends requests to the target",
-                "the consumers of a Stream fetch records by offset; use Crash to make them process records again",
+                "call the target, or use Crash, which also makes the consumers of a Stream process records again",
             ),
             Prerequisite::NewCalls => (
                 target.service.is_some() && !self.any_service(|name, _| self.is_called(name)),
