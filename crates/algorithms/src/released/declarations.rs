@@ -4,7 +4,7 @@
 ///
 /// The first block has the fields whose type is the same in the internal struct. `converted` has those whose type is
 /// released too, and `adapted` those that a pair of functions converts to and from the internal type. `added` gives the
-/// defaults of the fields that only the internal struct has. `read_with` is passed to [`released_serde`].
+/// defaults of the fields that only the internal struct has. `read_with` is passed to `released_serde!`.
 #[macro_export]
 macro_rules! released_struct {
     (

@@ -276,7 +276,7 @@ impl Default for Monitoring {
 pub const BOUNDS_MILLIS: [u64; 16] =
     [1, 2, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000, 120_000];
 
-/// The 16 basic series, as (name, main labels, description). [`all_metrics`] lists all series.
+/// The 16 basic series, as (name, main labels, description). `series::all_metrics` lists all series.
 pub const METRICS: [(&str, &str, &str); 16] = [
     ("up", "job, instance", "1 if the pod was scraped successfully, otherwise 0"),
     (
