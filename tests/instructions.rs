@@ -2,14 +2,15 @@
 //!
 //! The test runs itself under valgrind, and simulates each scenario for two different durations. The difference between
 //! the two counts is the cost of the additional requests, without set-up and teardown. After an intended change in
-//! cost, update the numbers in this file from the output of `cargo test --release --test instructions`.
+//! cost, update the numbers in this file from the output of
+//! `GAMEDAY_FULL=tools cargo test --release --test instructions`.
 
 #![expect(clippy::print_stdout, reason = "a report of its own")]
 
 use std::process::{Command, ExitCode};
 
 use gameday_spec::Loaded;
-use gameday_test_support::skip;
+use gameday_test_support::{sampled, skip};
 use sim_core::SimDuration;
 
 #[path = "../scenarios/benches/paths/mod.rs"]
@@ -74,7 +75,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let mut has_risen = false;
-    for (name, [short, long], recorded) in RECORDED {
+    for (name, [short, long], recorded) in sampled("tools", RECORDED) {
         let short = measure(name, short);
         let long = measure(name, long);
         let each = (long.0 - short.0) / (long.1 - short.1);

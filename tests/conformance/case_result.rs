@@ -5,7 +5,9 @@ use gameday_test_support::slow_case_sampling;
 /// Whether to run the slow statistical case `name`. Normally only a sample of them runs, but all do if `GAMEDAY_CASES`
 /// is set.
 pub(crate) fn is_in_sample(name: &str) -> bool {
-    std::env::var_os("GAMEDAY_CASES").is_some() || slow_case_sampling::includes("conformance", name)
+    std::env::var_os("GAMEDAY_CASES").is_some()
+        || slow_case_sampling::is_small_case(name)
+        || slow_case_sampling::includes("conformance", name)
 }
 
 /// The name and result of one conformance case.

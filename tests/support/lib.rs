@@ -27,20 +27,25 @@ pub fn skip(reason: &str) {
     skip::report(&test_name(), reason).unwrap();
 }
 
-/// Whether to skip the current slow test, because it is not in the sample selected for this test run. Reports the skip.
-pub fn skip_long() -> bool {
-    let is_skipped = !slow_case_sampling::includes("scenarios", &test_name());
+/// Whether to skip the current test, which is a case of the long `suite`, because this run does not include it. Reports
+/// the skip.
+pub fn skip_long(suite: &str) -> bool {
+    let is_skipped = !slow_case_sampling::includes(suite, &test_name());
     if is_skipped {
         skip(slow_case_sampling::REASON);
     }
     is_skipped
 }
 
-/// Returns the subset of `cases` that this test run samples from `suite`, and reports the rest as skipped.
+/// Returns the `cases` of the long `suite` that this test run includes, and reports the rest as skipped.
+///
+/// Every run includes the first hundredth of the cases, and at least one, so put a small case first.
 pub fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec<T> {
-    let cases = cases.into_iter().enumerate();
-    let (run, rest): (Vec<_>, Vec<_>) =
-        cases.partition(|(index, _)| slow_case_sampling::includes(suite, &index.to_string()));
+    let cases = Vec::from_iter(cases);
+    let small_cases = (cases.len() / slow_case_sampling::SMALL_CASE_ONE_IN).max(1);
+    let is_included = |index: usize| index < small_cases || slow_case_sampling::includes(suite, &index.to_string());
+    let (run, rest): (Vec<_>, Vec<_>) = cases.into_iter().enumerate().partition(|(index, _)| is_included(*index));
+
     if !rest.is_empty() {
         skip::report(
             &format!("{}, {} of {} cases", test_name(), rest.len(), run.len() + rest.len()),

@@ -1,24 +1,53 @@
-//! Selects the slow test cases that run by default, as a seeded random sample. A selected case runs with all its
-//! assertions.
+//! Selects the cases of the long suites that a test run includes. A selected case runs with all its assertions.
 //!
-//! `GAMEDAY_FULL=all` runs every case. `GAMEDAY_FULL=scenarios,swarm` runs every case of those two suites.
-//! `GAMEDAY_SAMPLE=7` draws another sample.
+//! By default, only a few small cases of each suite run. `GAMEDAY_SAMPLE=7` adds one part of each suite, and the samples
+//! 0 to 11 together cover every case. `GAMEDAY_FULL=scenarios,swarm` runs two suites completely, and `GAMEDAY_FULL=all`
+//! runs all of them.
 
 use sim_core::rng::{hash_name, mix};
 
-/// The message shown for a slow test case that is skipped because this run's random subset does not include it.
+/// The message shown for a slow test case that this run does not include.
 pub const REASON: &str = "not in the sample; GAMEDAY_FULL=all runs it";
 
-const SUITES: [&str; 4] = ["all", "conformance", "scenarios", "swarm"];
-/// By default, one in this many slow test cases runs.
-const ONE_IN: u64 = 12;
+/// The name of each long suite, and the number of parts into which it is split. Each number divides 12.
+const SUITES: [(&str, u64); 7] = [
+    ("commands", 3),
+    ("conformance", 12),
+    ("recordings", 6),
+    ("reviews", 3),
+    ("scenarios", 6),
+    ("swarm", 12),
+    // `.ci/steps.sh` selects most of this suite.
+    ("tools", 2),
+];
 
-/// Whether `case` is selected for this test run, either by the seeded sample or because `GAMEDAY_FULL` includes its
-/// `suite`.
+/// One in this many cases of a list is a small case, which every run includes.
+pub const SMALL_CASE_ONE_IN: usize = 100;
+
+/// Whether `GAMEDAY_FULL` or `GAMEDAY_SAMPLE` selects this `case` of `suite`.
 pub fn includes(suite: &str, case: &str) -> bool {
+    let parts = parts_of(suite).expect("the suite is listed");
+
     let full = std::env::var("GAMEDAY_FULL").unwrap_or_default();
     let full: Vec<&str> = full.split_terminator(',').collect();
-    assert!(full.iter().all(|name| SUITES.contains(name)), "GAMEDAY_FULL takes a list of {SUITES:?}");
-    let seed: u64 = std::env::var("GAMEDAY_SAMPLE").map_or(0, |seed| seed.parse().expect("GAMEDAY_SAMPLE is a number"));
-    full.contains(&"all") || full.contains(&suite) || mix(hash_name(case)) % ONE_IN == seed % ONE_IN
+    for name in &full {
+        let names = SUITES.map(|(name, _)| name).join(", ");
+        assert!(*name == "all" || parts_of(name).is_some(), "GAMEDAY_FULL takes `all`, or a list of: {names}");
+    }
+    if full.contains(&"all") || full.contains(&suite) {
+        return true;
+    }
+
+    let Ok(sample) = std::env::var("GAMEDAY_SAMPLE") else { return false };
+    let sample: u64 = sample.parse().expect("GAMEDAY_SAMPLE is a number");
+    mix(hash_name(case)) % parts == sample % parts
+}
+
+/// Whether every run includes the case with this name, for a suite that has no list of its cases.
+pub fn is_small_case(case: &str) -> bool {
+    mix(hash_name(case)).is_multiple_of(SMALL_CASE_ONE_IN as u64)
+}
+
+fn parts_of(suite: &str) -> Option<u64> {
+    SUITES.iter().find(|(name, _)| *name == suite).map(|(_, parts)| *parts)
 }

@@ -18,7 +18,7 @@ const SHOP: &str = r#"Scenario(
 
 #[test]
 fn advise_recommends_the_same_effective_changes_with_one_or_two_threads() {
-    if crate::support::skip_long() {
+    if crate::support::skip_long("commands") {
         return;
     }
     let scratch = Scratch::new("advise", "shop.ron", SHOP);
@@ -60,6 +60,10 @@ fn advise_recommends_disabling_retries_to_end_a_retry_storm() {
 
 #[test]
 fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::new("advise-mild", "shop.ron", SHOP);
     let limit = r#"expect=[(slo: "crowd", good: "99%", within: "250ms")]"#;
     let busy = ["--set", "workloads.crowd.rate=1400/s", "--set", limit];
@@ -70,6 +74,10 @@ fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
 
 #[test]
 fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
     let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
     let (code, text) = scratch.code_and_output(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
@@ -91,6 +99,10 @@ fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
 /// `advise` must start at the root cause.
 #[test]
 fn changes_to_the_root_cause_are_tried_first() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let idle: String =
         (0..6).map(|number| format!(r#""idle {number}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let scratch =

@@ -42,6 +42,10 @@ fn a_sound_service_has_no_finding() {
 
 #[test]
 fn two_weak_points_that_hide_each_other_are_found_together() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let recreated = web(2).replace(HOOK, "").replace("  selector:", "  strategy: {type: Recreate}\n  selector:");
     let scratch = Scratch::repository(&[("web.yaml", &(recreated.replace(PROBE, "") + BUDGET))]);
     // With so fast a start, a rolling update without a preStop hook loses as many requests as `Recreate`.
@@ -55,6 +59,10 @@ fn two_weak_points_that_hide_each_other_are_found_together() {
 
 #[test]
 fn manifests_are_patched_in_place_with_their_comments() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::repository(&[("k8s/web.yaml", &weak("1"))]);
     assert_eq!(assert_patched(&scratch, ".", &ALL), " M k8s/web.yaml\n");
     assert!(scratch.read("k8s/web.yaml").contains("  replicas: 2 # Enough for the peak.\n"));
@@ -100,6 +108,10 @@ fn a_missing_hook_is_no_finding_if_the_proxy_retries_the_requests() {
 
 #[test]
 fn a_blocking_budget_a_recreate_rollout_and_an_impatient_probe_are_patched() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let liveness = "          livenessProbe: {httpGet: {path: /live, port: 8080}, periodSeconds: 1, failureThreshold: 1, initialDelaySeconds: 30}\n";
     let text = web(3).replace("  selector:\n", "  strategy: {type: Recreate}\n  selector:\n") + liveness;
     let scratch =
@@ -118,6 +130,10 @@ fn a_pod_with_its_own_volume_gets_no_second_replica() {
 
 #[test]
 fn an_overlay_is_patched_and_its_base_is_not() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     if !has_tools() {
         return;
     }
@@ -134,6 +150,10 @@ fn an_overlay_is_patched_and_its_base_is_not() {
 
 #[test]
 fn the_values_of_an_application_are_patched_where_they_have_the_effect() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     if !has_tools() {
         return;
     }
@@ -164,6 +184,10 @@ fn the_values_of_an_application_are_patched_where_they_have_the_effect() {
 
 #[test]
 fn a_scenario_and_a_compose_file_are_patched() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scenario = r#"Scenario(name: "a", duration: "1min", workloads: { "users": (to: "web", rate: "10/s") },
     services: {
         // The shop.
@@ -270,6 +294,10 @@ const BUSY_PAIR: &str = r#"Scenario(name: "pair", duration: "1min",
 
 #[test]
 fn a_finding_without_a_remedy_leads_to_advise() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::repository(&[("pair.ron", BUSY_PAIR)]);
     let audit = scratch.json(99, "audit pair.ron");
     let found = findings(&audit).iter().find(|own| own["kind"] == "zone-loss-fails").unwrap();

@@ -156,6 +156,10 @@ fn a_run_report_is_accessible() {
 
 #[test]
 fn a_study_report_is_accessible() {
+    if crate::support::skip_long("tools") {
+        return;
+    }
+
     let factors = [
         "--param",
         "services.stock.balancer=Random,RoundRobin,LeastConnections",
@@ -171,6 +175,10 @@ fn a_study_report_is_accessible() {
 /// All input methods share one browser, because starting it takes most of the time.
 #[test]
 fn charts_respond_to_mouse_keyboard_and_touch() {
+    if crate::support::skip_long("tools") {
+        return;
+    }
+
     let Some((browser, scratch)) = opened("explored", &RUN) else { return };
     for way in [by_mouse, by_switches, by_keys, by_time_link, by_finger] {
         browser.open(&url(&scratch));

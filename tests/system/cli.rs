@@ -109,6 +109,10 @@ fn a_broken_pipe_is_not_an_error() {
 
 #[test]
 fn every_template_runs() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = with_hello("templates");
     let list = scratch.run(&["new", "--list"]);
     let names: Vec<&str> = text(&list.stdout).lines().filter_map(|line| line.split_whitespace().next()).collect();

@@ -101,6 +101,10 @@ fn a_sweep_varies_parameters_and_environments_and_writes_a_numeric_table() {
 
 #[test]
 fn saved_results_are_small_files_that_extend_the_original() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::new("composed-save", "web.ron", WEB);
     scratch.write("saved/README", "");
     for (command, searched, saved) in [
@@ -153,6 +157,10 @@ fn a_file_that_extends_an_import_survives_the_next_import() {
 
 #[test]
 fn the_layout_of_a_guess_does_not_change_a_review() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let scenario = |workers: u32, sleep: &str| {
         format!(
             r#"Scenario(name: "a \"b", duration: "2min",
@@ -197,6 +205,10 @@ fn percentiles_give_a_distribution_that_has_them() {
 
 #[test]
 fn every_example_of_list_runs() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::new("list-examples", "requests.csv", "t_s,requests,cpu_ms\n0,20,5\n30,20,6\n60,20,7\n");
     for choice in gameday_spec::catalog::choices().iter().filter(|choice| choice.name != "metrics") {
         let text = gameday_spec::catalog::examples::scenario(choice).expect(&choice.name);

@@ -220,7 +220,7 @@ macro_rules! pages {
         $(
             #[test]
             fn $test() {
-                if support::skip_long() {
+                if support::skip_long("commands") {
                     return;
                 }
                 run_page(concat!("docs/", $name, ".md"));

@@ -36,6 +36,10 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
 
 #[test]
 fn overriding_a_parsed_scenario_matches_reparsing_it_for_candidate_changes_to_library_scenarios() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let mut valid = 0;
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();

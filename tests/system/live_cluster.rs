@@ -105,6 +105,10 @@ fn a_version_with_larger_requests_is_blocked_by_the_nodes() {
 
 #[test]
 fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = scratch();
     let quota = r#"quotas={ "team": (services: ["web"], cpu: "3") }"#;
     assert!(run(&scratch, 99, &[RELEASE, quota]).contains("a ResourceQuota has no room for more pods of web"));
@@ -113,6 +117,10 @@ fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
 
 #[test]
 fn advise_finds_the_fixes_for_scheduling_rules_that_block_a_rollout_or_a_drain() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = scratch();
     let apart = r#"services.web.pod.apart=[(labels: { "app": "web" }, on: Node)]"#;
     assert!(expect(&scratch, 0, "advise c.ron", &[RELEASE, apart]).contains("only the pods of the same version apart"));

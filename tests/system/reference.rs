@@ -255,6 +255,10 @@ fn every_link_leads_to_a_file_and_to_exactly_one_heading() {
 
 #[test]
 fn list_accepts_aliases_and_kubernetes_names() {
+    if support::skip_long("commands") {
+        return;
+    }
+
     let scratch = Scratch::new("reference-list", "empty", "");
     for (name, expected) in [
         ("pdb", "MaxUnavailable"),

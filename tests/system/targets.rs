@@ -45,6 +45,10 @@ fn application(name: &str, source: &str) -> String {
 
 #[test]
 fn each_way_in_which_an_application_sets_a_value_is_followed() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let Some(scratch) = with_chart(&[("envs/prod.yaml", "replicas: 3\n")]) else { return };
     for (helm, file) in [
         ("valuesObject: {replicas: 3}", "app.yaml"),
@@ -64,6 +68,10 @@ fn each_way_in_which_an_application_sets_a_value_is_followed() {
 
 #[test]
 fn applications_from_a_chart_or_a_generator_are_followed() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let from_chart =
         application("{{ .Values.name }}", "{path: charts/web, helm: {valuesObject: {{ toJson .Values.web }} }}");
     let set = |template: &str, more: &str| {
@@ -101,6 +109,10 @@ fn applications_from_a_chart_or_a_generator_are_followed() {
 
 #[test]
 fn a_flux_release_gets_the_patches_and_variables_of_its_kustomization() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web}\nspec:\n  \
                    chart: {spec: {chart: ./charts/web, sourceRef: {kind: GitRepository, name: all}}}\n";
     let cluster = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps}\n\
@@ -122,6 +134,10 @@ fn a_flux_release_gets_the_patches_and_variables_of_its_kustomization() {
 
 #[test]
 fn a_helmfile_is_evaluated_in_each_environment_and_runs_nothing() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let helmfile = "environments:\n  staging: {}\n  production:\n    values: [{count: 3}]\n---\n\
                     releases:\n- name: web\n  chart: charts/web\n  values: [web.yaml.gotmpl]\n";
     let values = "replicas: {{ .Values | get \"count\" 2 }}\n";
@@ -136,6 +152,10 @@ fn a_helmfile_is_evaluated_in_each_environment_and_runs_nothing() {
 
 #[test]
 fn a_target_that_cannot_be_rendered_does_not_stop_the_others() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let remote = application("cache", "{chart: redis, repoURL: 'http://127.0.0.1:1', targetRevision: 1.0.0}");
     let Some(scratch) = with_chart(&[("cache.yaml", &remote), ("web.yaml", &application("web", "{path: charts/web}"))])
     else {
@@ -175,6 +195,10 @@ fn serve(folder: std::path::PathBuf) -> String {
 
 #[test]
 fn each_version_gets_its_own_chart_and_only_with_the_option_to_download() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     if !has_tools() {
         return;
     }
@@ -278,6 +302,10 @@ fn a_render_command_needs_the_option_and_comes_from_the_old_version() {
 
 #[test]
 fn a_change_can_be_accepted_but_not_unnoticed() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let scratch = Scratch::repository(&[("prod/web.yaml", &web(3)), ("staging/web.yaml", &web(2))]);
     scratch.expect(0, "new project");
     scratch.commit();
@@ -300,6 +328,10 @@ fn a_change_can_be_accepted_but_not_unnoticed() {
 
 #[test]
 fn no_edit_of_a_deployer_passes_without_being_followed_or_reported() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let set = "{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, metadata: {name: all}, spec: {\n  \
                generators: [{list: {elements: [{a: b}]}}],\n  template: {metadata: {name: listed}, spec: {source: {path: charts/web}}}}}\n";
     let release = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: flux}, spec: {\n  \
@@ -344,6 +376,10 @@ fn the_defaults_of_a_chart_do_not_stand_in_for_an_application_that_cannot_be_rea
 
 #[test]
 fn a_compose_project_for_development_is_simulated_only_if_it_is_named() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let compose = "services: {web: {build: ., ports: ['80'], scale: 3}}\n";
     let scratch = Scratch::repository(&[("compose.yaml", compose), ("k8s/production/web.yaml", &web(3))]);
     scratch.replace("compose.yaml", "scale: 3", "scale: 1");
@@ -412,6 +448,10 @@ fn a_chart_is_rendered_without_the_secrets_of_its_pipeline() {
 
 #[test]
 fn a_missing_dependency_matters_only_to_a_change_of_what_it_reads() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let chart = "apiVersion: v2\nname: web\nversion: 1.0.0\ndependencies:\n\
                  - {name: redis, alias: cache, version: 1.0.0, repository: 'http://127.0.0.1:1', condition: cached}\n";
     let values = "replicas: 3\ncached: true\ncache: {copies: 2}\nglobal: {class: fast}\n";

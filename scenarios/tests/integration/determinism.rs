@@ -26,13 +26,17 @@ fn text(results: &Results) -> String {
 
 #[test]
 fn results_are_identical_across_thread_counts_repeated_runs_and_builds() {
-    let mut digests = String::new();
-    for &(name, overrides) in SHORT_SCENARIOS {
+    for &(name, overrides) in support::sampled_library() {
         let first = on_threads(1, name, overrides);
-        assert!(first.replications >= 2, "{name}: threads need more than one replication to differ");
         assert!(text(&first) == text(&on_threads(2, name, overrides)), "{name} on two threads");
         assert!(text(&first) == text(&support::run(name, overrides)), "{name} once more");
-        digests += &format!("{name}: {:016x}\n", first.digest);
+    }
+
+    let mut digests = String::new();
+    for &(name, overrides) in SHORT_SCENARIOS {
+        let results = support::run(name, overrides);
+        assert!(results.replications >= 2, "{name}: threads need more than one replication to differ");
+        digests += &format!("{name}: {:016x}\n", results.digest);
     }
     insta::assert_snapshot!("digests", digests);
 }
@@ -82,7 +86,7 @@ fn the_first_replication_is_independent_of_the_replication_count() {
 
 #[test]
 fn the_general_request_path_gives_the_results_of_the_fast_path() {
-    for &(name, overrides) in SHORT_SCENARIOS {
+    for &(name, overrides) in support::sampled_library() {
         let Loaded { scenario, inputs, .. } = support::load(name, overrides);
         let general =
             gameday_analysis::run::run_with(&scenario, &inputs, &World::disable_fast_path, &(), &Default::default());

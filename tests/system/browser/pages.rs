@@ -117,8 +117,11 @@ fn check(browser: &Browser, axe: &str, address: &str, place: &str) {
 }
 
 fn check_all(count: usize) {
-    let is_wanted = |command: &&str| count == 3 || slow_case_sampling::includes("swarm", &format!("{command} {count}"));
-    let commands = Vec::from_iter(COMMANDS.into_iter().filter(is_wanted));
+    let is_wanted = |command: &&str| slow_case_sampling::includes("swarm", &format!("{command} {count}"));
+    let commands = match count {
+        3 => support::sampled("tools", COMMANDS),
+        _ => Vec::from_iter(COMMANDS.into_iter().filter(is_wanted)),
+    };
     if commands.is_empty() {
         return support::skip(slow_case_sampling::REASON);
     }

@@ -97,6 +97,10 @@ fn drag(browser: &Browser, from: (&str, f64), to: (&str, f64)) {
 
 #[test]
 fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
+    if crate::support::skip_long("tools") {
+        return;
+    }
+
     let scratch = shop("digest");
     scratch.write("shop-played-1.ron", "mine");
     let server = PlayServer::start(&scratch);
@@ -287,6 +291,10 @@ fn an_edit_reads_no_file_that_the_scenario_did_not_name() {
 
 #[test]
 fn the_page_reports_whether_an_outage_is_fixed() {
+    if crate::support::skip_long("tools") {
+        return;
+    }
+
     let scratch = shop("task");
     assert_eq!(scratch.code(&["new", "github-2018", "--out", "mine.ron"]), 0);
     let copy = fs::read_to_string(scratch.0.join("mine.ron")).unwrap();

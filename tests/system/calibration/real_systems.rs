@@ -109,15 +109,20 @@ fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String,
 #[test]
 fn baseline_recordings_predict_the_measured_incidents() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
-    let mut replayed = 0;
-    let mut differences = Vec::new();
+    let mut systems = Vec::new();
     for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {
         let has_bad_days = |measured: &Value| measured.as_object().unwrap().len() > 1;
         let Some(measured) = read(folder.join("measured.json")).filter(has_bad_days) else { continue };
         let system = read(folder.join("system.json")).unwrap();
-        if system["third_party"] == true {
-            continue;
+        if system["third_party"] != true {
+            systems.push((folder, system, measured));
         }
+    }
+    systems.sort_by_key(|(folder, ..)| folder.clone());
+    assert!(systems.len() >= 2, "the recordings are missing");
+
+    let mut differences = Vec::new();
+    for (folder, system, measured) in crate::support::sampled("recordings", systems) {
         let variants = system["variants"].as_object().into_iter().flatten();
         let variants = variants.map(|(name, recordings)| (format!("{name}: "), recordings));
         let mut found = BTreeMap::new();
@@ -129,14 +134,16 @@ fn baseline_recordings_predict_the_measured_incidents() {
         if !found.is_empty() || !met.is_empty() {
             differences.push(format!("{}: new misses {found:#?}; known misses that are met {met:?}", folder.display()));
         }
-        replayed += 1;
     }
-    assert!(replayed >= 2, "the recordings are missing");
     assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
 
 #[test]
 fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
     // Check only errors and backlog, not latency, because the measured capacity is the load that saturates the system.
     let checks = r#"expect=[(metric: "error_rate", below: "5%"), (metric: "harm.backlog", below: 1)]"#;
@@ -163,6 +170,10 @@ fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
 
 #[test]
 fn no_measured_bad_day_of_a_third_party_system_passes() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
     let mut bad_days = 0;
     for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {

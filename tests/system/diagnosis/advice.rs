@@ -76,6 +76,10 @@ fn advise_ranks_the_known_fix_first_and_that_fix_removes_the_harm() {
 /// if tried first.
 #[test]
 fn advise_finds_the_limit_that_is_too_low_within_a_few_runs() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let idle: String = (0..10).map(|at| format!(r#""idle{at}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let errors = r#"(what: Errors("100%"), target: (service: "api"), when: At("20s"), lasts: "2s")"#;
     let hpa = r#"discipline: Sharing(cores: 1), pod: (cpu: "1"), autoscaler: Hpa(min: 1, max: 1, cpu: "50%")"#;
@@ -138,7 +142,7 @@ fn a_retry_is_recommended_only_with_idempotency_keys() {
 
 #[test]
 fn the_recommended_rollout_stops_a_bad_version_and_promotes_a_healthy_one() {
-    if crate::support::skip_long() {
+    if crate::support::skip_long("commands") {
         return;
     }
     let advice = Subject::incident("slow-release").json(45, &[]);
@@ -170,7 +174,7 @@ fn a_rollout_that_blocks_healthy_versions_is_rejected() {
 
 #[test]
 fn advise_raises_the_maximum_of_an_autoscaler_that_is_at_its_limit() {
-    if crate::support::skip_long() {
+    if crate::support::skip_long("commands") {
         return;
     }
     let advice = Subject::incident("hpa-at-max").json(30, &[]);

@@ -101,6 +101,10 @@ fn interrupt(child: Child) -> (String, String) {
 #[cfg(unix)]
 #[test]
 fn ctrl_c_keeps_the_completed_runs() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = system("interrupted");
     for command in [
         "advise system.ron --runs 100000",

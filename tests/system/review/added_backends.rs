@@ -11,6 +11,10 @@ const SITE: &str =
 
 #[test]
 fn a_second_backend_is_not_a_regression() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let scratch = Scratch::repository(&[("compose.yaml", COMPOSE), ("site.conf", SITE)]);
     scratch.write("compose.yaml", &format!("{COMPOSE}  app2: {{image: shop/app, restart: always, expose: [8080]}}\n"));
     scratch.replace("site.conf", "app1:8080;", "app1:8080;\n  server app2:8080;");
@@ -19,6 +23,10 @@ fn a_second_backend_is_not_a_regression() {
 
 #[test]
 fn a_weaker_backend_or_a_second_call_is_a_regression() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let scenario = |steps: &str, replicas: u32| {
         format!(
             r#"Scenario(name: "Shop", duration: "4min", services: {{

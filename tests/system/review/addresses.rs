@@ -13,6 +13,10 @@ fn assert_inconclusive(scratch: &Scratch, part: &str) {
 
 #[test]
 fn losing_the_address_of_a_dependency_is_not_a_pass() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let service = "---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\n\
                    spec: {selector: {app: web}, ports: [{port: 8080}]}\n";
     let variable = "          env: [{name: PRICING_URL, value: 'http://pricing:8080'}]\n";
@@ -38,6 +42,10 @@ fn workload(name: &str, addresses: &str) -> String {
 
 #[test]
 fn an_address_that_points_to_another_service_is_lost() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let others = [workload("orders", "STOCK=stock"), workload("stock", "")].join("---\n");
     let scratch = Scratch::repository(&[("web.yaml", &workload("web", "ORDERS=orders")), ("others.yaml", &others)]);
     scratch.write("web.yaml", &workload("web", "ORDERS=stock"));
@@ -46,6 +54,10 @@ fn an_address_that_points_to_another_service_is_lost() {
 
 #[test]
 fn an_address_whose_call_remains_can_still_be_broken() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let others = ["cart", "orders", "stock"].map(|name| workload(name, "")).join("---\n");
     let old = workload("web", "CART=cart ORDERS=orders")
         .replace("          env:", "          args: ['--stock-addr=stock:8080']\n          env:");
@@ -90,6 +102,10 @@ fn a_new_namespace_or_domain_in_an_address_needs_confirmation() {
 
 #[test]
 fn accepting_a_new_dependency_does_not_excuse_a_lost_address() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let others = [workload("tax", ""), workload("pricing", "")].join("---\n");
     for addresses in ["TAX=tax", "PRICING=localhost TAX=tax"] {
         let scratch =
@@ -225,6 +241,10 @@ fn an_address_in_a_secret_is_compared_but_not_shown() {
 
 #[test]
 fn an_address_is_compared_in_each_of_its_forms() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let variable = |value: &str| format!("          env: [{{name: DB_DSN, value: \"{value}\"}}]\n");
     let file = |text: &str| {
         format!(
@@ -286,6 +306,10 @@ fn the_final_slash_of_a_proxied_address_counts() {
 
 #[test]
 fn an_added_entry_or_port_needs_a_server_in_the_files() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let compose = |variable: &str| {
         format!(
             "services:\n  web:\n    image: shop/web\n    ports: ['80:8080']\n    depends_on: [tax, tax2, broker]\n    \

@@ -35,9 +35,22 @@ fn assert_passes(old: &str, new: &str) {
     }
 }
 
+/// Defines one test per change. All but the first belong to the long suite `reviews`.
 macro_rules! cases {
-    ($check:ident: $($name:ident: $old:expr => $new:expr,)*) => {
-        $(#[test] fn $name() { $check($old, $new); })*
+    ($check:ident: $first:ident: $first_old:expr => $first_new:expr, $($name:ident: $old:expr => $new:expr,)*) => {
+        #[test]
+        fn $first() {
+            $check($first_old, $first_new);
+        }
+
+        $(
+            #[test]
+            fn $name() {
+                if !crate::support::skip_long("reviews") {
+                    $check($old, $new);
+                }
+            }
+        )*
     };
 }
 

@@ -20,6 +20,10 @@ fn with_nodes(text: &str) -> String {
 
 #[test]
 fn a_change_and_its_reverse_are_not_both_regressions() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let slow_probe = web(3).replace("periodSeconds: 2", "initialDelaySeconds: 20");
     assert_eq!(verdicts(&web(3).replace(PROBE, ""), &slow_probe), ["no_regression", "regression"]);
     let volume = "      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]\n---\n\
@@ -32,6 +36,10 @@ fn a_change_and_its_reverse_are_not_both_regressions() {
 
 #[test]
 fn an_unrelated_gain_does_not_make_a_loss_pass() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     assert_eq!(verdicts(&web(3).replace(PROBE, ""), &web(3).replace(HOOK, "")), ["inconclusive", "regression"]);
 }
 
@@ -46,6 +54,10 @@ fn the_first_drill_applies_the_change_to_the_old_pods() {
 
 #[test]
 fn traffic_is_conserved_if_a_route_gets_pods_of_its_own() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let service = |name: &str, replicas: u32| {
         web(replicas).replace("name: web", &format!("name: {name}")).replace("app: web", &format!("app: {name}"))
             + &format!(
@@ -72,6 +84,10 @@ fn defaults_that_are_written_out_are_no_change() {
 
 #[test]
 fn only_settings_that_bear_on_resilience_are_inconclusive() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let map = |text: &str| {
         format!(
             "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{a.ini: \"x = 1\\n{text}\\n\"}}}}\n"
@@ -156,6 +172,10 @@ fn the_comment_has_a_table_with_totals_a_reason_and_a_tested_remedy() {
 
 #[test]
 fn an_unchanged_gap_puts_only_a_related_change_in_doubt_until_it_is_accepted() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let review = "review --base main . --fail-on-inconclusive";
     let more = "          env: [{name: MAX_CONCURRENT_JOBS, value: '10'}]\n          resources: {limits: {cpu: 4}}\n";
     let scratch = Scratch::repository(&[("web.yaml", &(web(3) + more))]);
@@ -178,6 +198,10 @@ fn an_unchanged_gap_puts_only_a_related_change_in_doubt_until_it_is_accepted() {
 
 #[test]
 fn a_gain_in_the_drills_does_not_pass_beside_a_gap_that_can_undo_it() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let pooled = |replicas: u32| web(replicas) + "          env: [{name: DB_MAX_CONNECTIONS, value: '30'}]\n";
     assert!(review(&scratch(), &pooled(1), &pooled(2), "").1["doubts"].to_string().contains("DB_MAX_CONNECTIONS"));
     let volume = "      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]\n";
@@ -210,6 +234,10 @@ fn losing_the_hint_at_an_ingress_controller_is_no_regression_but_another_class_i
 
 #[test]
 fn the_requests_that_a_second_replica_can_hold_do_not_count_against_it() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let caller = |replicas: u32| web(replicas) + "          env: [{name: PAY_URL, value: 'https://example.com'}]\n";
     assert_eq!(verdicts(&caller(1), &caller(2)), ["no_regression", "regression"]);
 }
@@ -222,6 +250,10 @@ fn removing_a_service_that_only_guessed_clients_call_is_inconclusive() {
 
 #[test]
 fn a_removed_workload_does_not_keep_other_changes_from_being_tested_with_other_guesses() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let api = web(3).replace("periodSeconds: 2", "periodSeconds: 1").replace("seconds: 5", "seconds: 15");
     let budget = "---\n{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web},\n  \
                   spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}}\n";
@@ -239,6 +271,10 @@ fn a_chat_bot_is_an_application() {
 
 #[test]
 fn taking_files_or_privileges_from_a_process_has_a_condition() {
+    if crate::support::skip_long("reviews") {
+        return;
+    }
+
     let context = |fields: &str| format!("          securityContext: {{{fields}}}\n");
     let volume = "      volumes: [{name: a, emptyDir: {}}]\n";
     let mounts = |mounts: &str| format!("          volumeMounts: [{mounts}]\n{volume}");

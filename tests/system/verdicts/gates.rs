@@ -6,6 +6,7 @@
 use sim_core::harm::Harm;
 
 use super::{json, run_suggested};
+use crate::support::sampled;
 use crate::support::scratch::Scratch;
 
 /// A system in which `front` uses `back`, and the event that harms it.
@@ -165,7 +166,7 @@ fn subcommands(scratch: &Scratch) -> Vec<String> {
 
 fn assert_no_gate_passes(name: &str, load: (&str, &str)) {
     let all = Harm::ALL.iter().flat_map(|harm| cases(*harm).into_iter().map(move |case| (*harm, case)));
-    for (seed, (harm, case)) in all.enumerate() {
+    for (seed, (harm, case)) in sampled("commands", all.enumerate()) {
         let harmed = scenario(case, load, seed, true);
         let scratch = Scratch::new(&format!("gates-{name}-{seed}"), "harmed.ron", &harmed);
         scratch.write("healthy.ron", &scenario(case, load, seed, false));

@@ -1,5 +1,6 @@
 //! Tests the verdict on generated systems: one that loses a service for good never passes, and its healthy twin does.
 
+use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::report::report;
@@ -7,6 +8,8 @@ use gameday_spec::text::Source;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::results::Verdict;
 use sim_core::{Draw, RequestRng};
+
+use crate::support::{assert_rate, sampled};
 
 const LOADS: [&str; 5] = [
     r#"rate: "20/s""#,
@@ -87,21 +90,25 @@ fn verdict(seed: u64, is_lost: bool) -> Verdict {
 }
 
 /// 500 seeds, starting at `GAMEDAY_FIRST_SEED` or at 0.
-fn seeds() -> Vec<u64> {
+fn all_seeds() -> Range<u64> {
     let first = std::env::var("GAMEDAY_FIRST_SEED").map_or(0, |seed| seed.parse().unwrap());
-    (first..first + 500).collect()
+    first..first + 500
 }
 
 #[test]
 fn a_permanent_loss_always_fails() {
-    let seeds = seeds();
+    let seeds = sampled("commands", all_seeds());
     let missed: Vec<&u64> = seeds.par_iter().filter(|seed| verdict(**seed, true) != Verdict::Fail).collect();
     assert!(missed.is_empty(), "seeds {missed:?}, such as {}", scenario(*missed[0], true));
 }
 
 #[test]
 fn at_least_95_percent_of_the_healthy_twins_pass() {
-    let seeds = seeds();
-    let others: Vec<&u64> = seeds.par_iter().filter(|seed| verdict(**seed, false) != Verdict::Pass).collect();
-    assert!(others.len() * 20 <= seeds.len(), "seeds {others:?}, such as {}", scenario(*others[0], false));
+    assert_rate(&sampled("commands", all_seeds()), all_seeds(), |seeds| {
+        let others: Vec<&u64> = seeds.par_iter().filter(|seed| verdict(**seed, false) != Verdict::Pass).collect();
+        if others.len() * 20 <= seeds.len() {
+            return Ok(());
+        }
+        Err(format!("seeds {others:?}, such as {}", scenario(*others[0], false)))
+    });
 }

@@ -158,6 +158,10 @@ fn a_crash_loop_behind_retries_fails_the_run() {
 
 #[test]
 fn messages_that_slowly_pile_up_do_not_pass() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = scratch(
         "messages",
         r#"components: {"mails": Queue(to: "mailer/send")},
@@ -207,6 +211,10 @@ fn more_redeliveries_are_no_regression_if_they_save_messages() {
 
 #[test]
 fn a_run_that_is_slow_throughout_needs_a_latency_check() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = scratch(
         "slow",
         r#"services: {"web": (replicas: 10, workers: 2, endpoints: {"get": [Work("100ms")]})},
@@ -277,6 +285,10 @@ fn capacity_recommends_less_than_the_throughput_if_no_check_limits_the_load() {
 
 #[test]
 fn a_pool_that_stays_too_small_never_recovers() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let scratch = scratch(
         "pool",
         r#"components: {"pool": Pool(to: "db", max: 2, timeout: "1s")},

@@ -20,6 +20,10 @@ const CHECKS: [&str; 3] =
 
 #[test]
 fn the_command_that_capacity_prints_passes_strictly() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     for (expect, seed) in CHECKS.into_iter().zip(1..) {
         let scratch = Scratch::new(&format!("recommended-load-{seed}"), "web.ron", &web(seed, 30, expect));
         for options in ["--ci-width 10%", "--ci-width 10% --survive pod", "--ci-width 10% --for 4x"] {
@@ -30,6 +34,10 @@ fn the_command_that_capacity_prints_passes_strictly() {
 
 #[test]
 fn the_command_that_advise_prints_passes_strictly() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     for (expect, seed) in CHECKS[..2].iter().zip(1..) {
         let scratch = Scratch::new(&format!("recommended-fix-{seed}"), "web.ron", &web(seed, 110, expect));
         assert_eq!(run_suggested(&scratch, "advise web.ron --runs 200"), Some(0), "{expect}");
@@ -45,6 +53,10 @@ fn sizing_says_that_it_gives_up_redundancy() {
 
 #[test]
 fn adding_an_slo_does_not_raise_the_capacity_of_a_consumer() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let limit = |name: &str, expect: &str| {
         let text = format!(
             r#"Scenario(

@@ -53,6 +53,10 @@ fn resumes(session: &mut Session, fields: &str) -> bool {
 
 #[test]
 fn an_action_that_continues_from_a_checkpoint_shows_what_a_run_from_the_start_does() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
     let files = ["zone", "causes", "etcd-disk", "recreate", "shared-cache", "hedged-payment", "stateful-set"];
     for file in files.map(|name| path(&format!("{name}.ron"))).into_iter().chain(["alerts-that-sleep".to_owned()]) {
         let open = |takes_shortcuts| Session::open(&file, &[]).unwrap().with_shortcuts(takes_shortcuts);

@@ -201,6 +201,10 @@ fn crashing_the_server_of_a_calibrated_cache_sends_more_reads_to_the_database() 
 
 #[test]
 fn calibration_corrects_call_counts_from_metrics_without_traces() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let service = |name: &str, rate: f64, mean: f64| {
         let labels = format!("job={name}");
         [counter("http_requests_total", &labels, rate), histogram("http_request_duration_seconds", &labels, rate, mean)]

@@ -43,6 +43,10 @@ fn total(calibrated: &Calibrated, what: &str) -> (f64, f64, Agreement) {
 
 #[test]
 fn a_log_of_the_traced_requests_adds_no_traffic() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     for (has_paths, prefix) in [(true, ""), (false, ""), (true, "/rewritten/by/the/proxy")] {
         let calibrated = calibrate(&site(), &[&pages(has_paths), &access_log(prefix)]);
         near(calibrated.rate(), 10.0, 0.02);
@@ -102,6 +106,10 @@ fn cpu_usage_without_a_request_rate_is_not_a_service_time() {
 
 #[test]
 fn the_number_and_the_time_of_queries_without_traces_get_a_range() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let timed = log(10, 120, |_, time| combined(time, "GET /", 200, "0.050"));
     assert!(calibrate(&site(), &[&timed]).text().contains(r#"Calls(to: "db", low: 1, high: 30)"#));
     assert!(calibrate(&site(), &[&timed]).text().contains(r#"TimeIn(of: ["db"], from: "front""#));
@@ -129,6 +137,10 @@ fn a_pause_changes_neither_the_rate_nor_the_cpu_time() {
 
 #[test]
 fn what_neither_spans_nor_metrics_show_gets_a_range() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let cpu = reply(&[counter("container_cpu_usage_seconds_total", "name=front", 0.1)]);
     let timed = log(10, 120, |_, time| combined(time, "GET /", 200, "0.020"));
     let [without, with] = [calibrate(&site(), &[&timed]), calibrate(&site(), &[&timed, &cpu])];
@@ -149,6 +161,10 @@ fn a_service_that_is_named_background_cpu_is_kept() {
 
 #[test]
 fn a_pause_of_any_length_is_left_out_of_a_log() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     for pause in [45, 77, 200, 301] {
         let lines = log(10, 120 + pause, |number, time| match number < 600 || number >= 600 + 10 * pause {
             true => combined(time, "GET /", 200, "0.050"),

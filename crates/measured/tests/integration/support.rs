@@ -5,7 +5,7 @@ use std::path::Path;
 use gameday_spec::schema::Scenario;
 use gameday_spec::text::Source;
 pub(crate) use gameday_test_support::fixtures::calibration::{CalibratedRun, SHOP, load, mean_rate, near};
-pub(crate) use gameday_test_support::{fixtures, simulate};
+pub(crate) use gameday_test_support::{fixtures, simulate, skip_long};
 use import::File;
 use measured::{Calibration, Options, Recordings};
 

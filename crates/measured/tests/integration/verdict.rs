@@ -117,6 +117,10 @@ fn recalibrating_keeps_the_structure_and_latency_of_the_scenario() {
 
 #[test]
 fn a_scenario_of_200_services_is_calibrated() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let service = |number: usize| {
         let callees = (1..20).filter(|_| number == 0).map(|callee| format!("Call(to: \"s{callee}/request\"), "));
         let calls: String = callees.collect();

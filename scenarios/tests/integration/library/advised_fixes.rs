@@ -137,7 +137,7 @@ fn assert_offered(fixes: &[KnownFix]) {
 
 #[test]
 fn advise_proposes_the_known_control_plane_and_store_fixes() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     assert_offered(CONTROL);
@@ -145,7 +145,7 @@ fn advise_proposes_the_known_control_plane_and_store_fixes() {
 
 #[test]
 fn advise_proposes_the_known_call_policy_fixes() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     assert_offered(RESILIENCE);
@@ -153,7 +153,7 @@ fn advise_proposes_the_known_call_policy_fixes() {
 
 #[test]
 fn advise_proposes_the_known_fixes_for_data_problems() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     assert_offered(DATA);
@@ -161,7 +161,7 @@ fn advise_proposes_the_known_fixes_for_data_problems() {
 
 #[test]
 fn advise_proposes_the_known_model_serving_and_release_fixes() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     assert_offered(MODELS_AND_DELIVERY);

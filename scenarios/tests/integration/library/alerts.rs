@@ -44,7 +44,7 @@ fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
 
 #[test]
 fn an_overloaded_collector_drops_traces_of_failed_requests() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let left = |more: &[&str]| {
@@ -67,7 +67,7 @@ fn an_overloaded_collector_drops_traces_of_failed_requests() {
 
 #[test]
 fn alertmanager_configuration_decides_the_number_of_pages_for_a_lost_zone() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let messages = |file: &str| {
@@ -97,6 +97,10 @@ fn times_fired(name: &str, alert: &str, more: &[&str]) -> f64 {
 
 #[test]
 fn an_instance_that_cannot_be_scraped_is_reported_down() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     // Each fault stops Prometheus from scraping one zone's servers, by losing, pausing or partitioning them.
     for fault in ["LoseZone()", "Pause()", "Partition()"] {
         let fault = format!("faults[0].what={fault}");

@@ -34,7 +34,7 @@ fn assert_dependencies_are_healthy(results: &Results) {
 
 #[test]
 fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = black_friday(&[]);
@@ -64,7 +64,7 @@ fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
 
 #[test]
 fn the_surge_saturates_a_fixed_fleet_but_not_its_dependencies() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = black_friday(&[FIXED]);
@@ -95,7 +95,7 @@ fn longer_queues_reduce_goodput_and_retries_do_not_raise_it() {
 
 #[test]
 fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let fleet = if OPTIMISED { "services.shop.replicas=1000" } else { "services.shop.replicas=100" };
@@ -148,6 +148,10 @@ fn goodput_stays_near_capacity_under_100x_traffic_only_with_short_queues() {
 
 #[test]
 fn predictive_and_scheduled_scaling_are_ready_for_the_surge() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let late = opening(&hundredfold(&[]));
     let predicted = r#"services.shop.autoscaler=Predictive(min: 10, max: 100, per_replica: "3.5/s", load: Workload("crowd"), horizon: "75s", season: "15min", step: "15s", history: (file: "data/black-friday-last-year.csv", scale: "10%"))"#;
     let predicted = hundredfold(&[predicted]);
@@ -166,7 +170,7 @@ fn predictive_and_scheduled_scaling_are_ready_for_the_surge() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "seven million requests take minutes without optimisation")]
 fn the_full_size_100x_scenario_has_the_expected_goodput() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = support::run("black-friday-100x", &[]);

@@ -44,7 +44,7 @@ fn a_retry_budget_ends_a_retry_storm() {
 
 #[test]
 fn a_concurrency_limit_protects_a_slow_database() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |more: &[&str]| {
@@ -99,6 +99,10 @@ fn hedging_hides_a_slow_server() {
 
 #[test]
 fn removing_the_bulkhead_breaker_or_retry_from_a_policy_stack_lowers_the_good_request_rate() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let run = |more: &[&str]| support::run("resilience-stack", more);
     let served = |results: &Results| ["buyers", "visitors"].map(|workload| value(results, workload, "good_share"));
     let layers = [

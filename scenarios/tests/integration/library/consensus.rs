@@ -90,6 +90,10 @@ fn a_leader_election_takes_about_as_long_as_the_shortest_election_timeout_of_any
 
 #[test]
 fn a_rolling_restart_transfers_leadership_without_downtime() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let run = |experiment: &[&str]| {
         let results = support::run("rolling-members", experiment);
         assert_eq!(value(&results, "config", "violations"), 0.0);
@@ -137,7 +141,7 @@ fn a_member_that_lost_its_disk_is_down_until_it_is_replaced() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "ten years take long without optimisation")]
 fn five_members_give_five_nines_of_availability() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let leaderless = |experiment: &[&str]| value(&support::run("five-nines", experiment), "config", "leaderless");

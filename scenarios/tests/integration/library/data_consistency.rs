@@ -5,7 +5,7 @@ use crate::support;
 
 #[test]
 fn lagging_replicas_return_stale_reads() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |more: &[&str]| {
@@ -37,7 +37,7 @@ fn a_failover_loses_unreplicated_writes() {
 
 #[test]
 fn more_shards_do_not_relieve_a_hot_key() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let failed = |more: &[&str]| value(&support::run("hot-key", more), "fans", "failed");
@@ -50,7 +50,7 @@ fn more_shards_do_not_relieve_a_hot_key() {
 
 #[test]
 fn partitioned_active_regions_lose_conflicting_writes() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let lost = |more: &[&str]| value(&support::run("active-active", more), "baskets", "lost");
@@ -61,7 +61,7 @@ fn partitioned_active_regions_lose_conflicting_writes() {
 
 #[test]
 fn data_loss_from_disk_failures_matches_theory() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let destroyed = |overrides: &[&str]| value(&support::run("durability", overrides), "archive", "destroyed") / 1e6;
@@ -73,7 +73,7 @@ fn data_loss_from_disk_failures_matches_theory() {
 
 #[test]
 fn backups_recover_from_a_deletion_and_replicas_do_not() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |more: &[&str]| {
@@ -99,7 +99,7 @@ fn backups_recover_from_a_deletion_and_replicas_do_not() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "ten million requests take minutes without optimisation")]
 fn splitting_the_newest_shard_prevents_its_overload() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |more: &[&str]| support::run("ten-million-users", more);

@@ -97,6 +97,10 @@ fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
 
 #[test]
 fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let run = |experiment: &[&str]| support::run("zone-outage", &[&["duration=23min"], experiment].concat());
     let results = run(&[]);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
@@ -123,7 +127,7 @@ fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "30 million events take long without optimisation")]
 fn a_lost_zone_causes_overload_without_enough_headroom() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let failed = |experiment: &[&str]| value(&support::run("zone-outage", experiment), "customers", "failed");
@@ -151,7 +155,7 @@ fn regions(experiment: &[&str]) -> Results {
 
 #[test]
 fn region_failover_succeeds_if_the_next_region_has_headroom() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = regions(&[]);
@@ -181,7 +185,7 @@ fn region_failover_succeeds_if_the_next_region_has_headroom() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "60 million events take long without optimisation")]
 fn headroom_and_autoscaling_help_a_failover_but_longer_queues_do_not() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let failed = |experiment: &str| value(&regions(&["faults[0].target.region=us-east", experiment]), "", "failed");
@@ -251,7 +255,7 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
 
 #[test]
 fn stale_dns_records_keep_requests_succeeding_for_twenty_minutes_of_an_api_server_overload() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |experiment: &[&str]| support::run("api-overload", experiment);

@@ -7,7 +7,7 @@ use crate::support;
 #[test]
 #[cfg_attr(debug_assertions, ignore = "hundreds of runs take minutes without optimisation")]
 fn peeking_at_an_ab_test_raises_false_positives() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let promoted = |more: &[&str]| value(&support::run("ab-test", more), "shop v2", "promoted");
@@ -72,7 +72,7 @@ fn an_ensemble_of_correlated_models_gains_little_accuracy() {
 
 #[test]
 fn a_model_cascade_keeps_accuracy_with_fewer_large_replicas() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |to: &str, large: u32| {

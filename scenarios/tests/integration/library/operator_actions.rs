@@ -53,6 +53,10 @@ fn requests_admitted_by_a_throttle_have_low_latency() {
 
 #[test]
 fn settings_changed_by_an_operator_take_effect_during_the_run() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     // Once an operator has enabled an autoscaler, it overrides any later manual scaling.
     let set = r#"Set(values: ["services.shop.autoscaler=Hpa(min: 20, max: 150, cpu: \"70%\")"])"#;
     assert_between(failed(&run_with_action(set, "")), 7.0, 12.0);

@@ -14,7 +14,7 @@ use crate::support;
 
 #[test]
 fn a_reconnect_storm_overloads_login_unless_clients_back_off() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |experiment: &[&str]| support::run("reconnect-storm", experiment);

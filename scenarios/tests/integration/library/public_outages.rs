@@ -30,7 +30,7 @@ fn every_outage_file_is_built_in_and_defines_a_task_with_its_name() {
 
 #[test]
 fn each_outage_follows_its_published_timeline_and_counts_as_unsolved_without_a_fix() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     for name in outages::names() {
@@ -50,7 +50,7 @@ fn each_outage_follows_its_published_timeline_and_counts_as_unsolved_without_a_f
 
 #[test]
 fn the_documented_fix_solves_each_outage() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     for name in outages::names() {
@@ -66,7 +66,7 @@ fn the_documented_fix_solves_each_outage() {
 
 #[test]
 fn each_outage_needs_its_trigger_to_start_and_an_operator_to_end() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     for (name, no_trigger, no_fix) in [
@@ -89,6 +89,10 @@ fn each_outage_needs_its_trigger_to_start_and_an_operator_to_end() {
 
 #[test]
 fn each_outage_has_the_expected_root_cause() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     for (name, why) in [
         ("dynamodb-2015", "overload at metadata < cold cache at membership"),
         ("cloudflare-2019", "overload at edge < slow server at edge"),

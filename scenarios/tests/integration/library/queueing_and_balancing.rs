@@ -59,7 +59,7 @@ fn load_aware_and_weighted_balancers_send_less_to_a_slow_server_than_round_robin
 
 #[test]
 fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let failed = |experiment: &str| {
@@ -90,6 +90,10 @@ fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
 
 #[test]
 fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
     // Expect a low mean success rate, because most runs collapse into a retry storm: 35 of 50 here, and 15 of 20 in the
     // published simulation that this scenario reproduces.
@@ -147,7 +151,7 @@ fn fan_out_amplifies_tail_latency() {
 
 #[test]
 fn requests_from_india_survive_any_single_failure_with_higher_latency() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
@@ -174,6 +178,10 @@ fn requests_from_india_survive_any_single_failure_with_higher_latency() {
 
 #[test]
 fn a_saturated_region_does_not_affect_the_others() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let peak = |experiment| {
         let from = "workloads.visitors.arrivals.from=45h40min";
         support::run("worldcup98", &[from, "duration=3min", "warm_up=1min", "sample_every=10s", experiment])
@@ -206,7 +214,7 @@ fn a_saturated_region_does_not_affect_the_others() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "45 million requests take minutes without optimisation")]
 fn replaying_the_1998_world_cup_traffic_fails_requests_only_at_the_peak() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = support::run("worldcup98", &[]);

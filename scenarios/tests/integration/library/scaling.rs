@@ -55,7 +55,7 @@ fn predictive(until: Option<&str>) -> String {
 
 #[test]
 fn a_predictive_autoscaler_with_history_handles_a_spike_that_the_hpa_misses() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let part = ["workloads.visitors.arrivals.from=37h30min", "duration=100min", "sample_every=1min", "replications=6"];
@@ -75,7 +75,7 @@ fn a_predictive_autoscaler_with_history_handles_a_spike_that_the_hpa_misses() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "a day of seven million requests takes minutes without optimisation")]
 fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let results = world_cup(HPA, &[]);
@@ -98,7 +98,7 @@ fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
 
 #[test]
 fn a_sold_out_machine_type_blocks_scaling_without_another_node_pool() {
-    if support::skip_long() {
+    if support::skip_long("scenarios") {
         return;
     }
     let run = |experiment: &[&str]| {

@@ -24,6 +24,10 @@ const MECHANISMS: [(&str, &[&str]); 12] = [
 
 #[test]
 fn each_scenario_passes_its_checks_and_fails_one_when_the_feature_that_it_shows_is_disabled() {
+    if crate::support::skip_long("scenarios") {
+        return;
+    }
+
     for (name, switches) in MECHANISMS {
         let checks = run(name, &[]).checks;
         assert!(!checks.is_empty() && checks.iter().all(|check| check.verdict == Verdict::Pass), "{name}: {checks:?}");

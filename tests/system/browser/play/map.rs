@@ -99,6 +99,10 @@ fn the_map_fits_zooms_and_pans() {
 
 #[test]
 fn the_root_cause_is_found_among_two_hundred_services() {
+    if crate::support::skip_long("tools") {
+        return;
+    }
+
     let Some(browser) = Browser::start() else { return };
     for (shape, screen) in [(Shape::Deep, DESKTOP), (Shape::Wide, PHONE), (Shape::Queues, DESKTOP)] {
         browser.screen(screen);
