@@ -93,6 +93,8 @@ fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> St
     let scaled =
         r#"autoscaler: Scheduled(min: 3, max: 5, period: "1s", windows: [(from: "8s", until: "16s", replicas: 5)]),"#;
     let (front_scaling, back_scaling) = if has_data || component == "Database" { (scaled, "") } else { ("", scaled) };
+    let upstreams =
+        if policy.starts_with("ConnectTimeout") { r#"upstreams: { "back": (balancing: L7) },"# } else { "" };
     format!(
         r#"Scenario(
             name: "pair", duration: "{SECONDS}s", sample_every: "2s",
@@ -100,7 +102,7 @@ fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> St
             bundles: {{ "usual": [Retry(attempts: 2), Timeout("200ms")] }},
             components: {{ "part": {part}, {data} }},
             services: {{
-                "front": (replicas: 3, workers: 16, {front_scaling} endpoints: {{ "get": [{front}] }}),
+                "front": (replicas: 3, workers: 16, {front_scaling} {upstreams} endpoints: {{ "get": [{front}] }}),
                 "back": (
                     replicas: 3, error_rate: "5%", balancer: {balancer}({settings}), {back_scaling}
                     endpoints: {{ "get": [Work(Exponential(mean: "20ms")), {back} {write}] }},
@@ -150,6 +152,10 @@ fn assert_all_run(strategies: &[(&str, String)]) {
                     // running the scenario.
                     let error = gameday_analysis::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
                     assert!(error.render(false).contains("cannot use a tiered balancer"));
+                } else if policy.starts_with("ConnectTimeout") && ["Pool", "PgBouncer"].contains(&component) {
+                    // The pool makes the connections, so the caller has none whose timeout it could set.
+                    let error = gameday_analysis::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
+                    assert!(error.render(false).contains("no effect"), "{}", error.render(false));
                 } else if catch_unwind(AssertUnwindSafe(|| run_checked(&text))).is_err() {
                     failed.push((format!("{component}, {balancer}, [{policy}], database: {has_data}"), text));
                 }
