@@ -228,7 +228,7 @@ pub(crate) fn bytes(file: &str, folder: &Path) -> Vec<Case> {
 fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> Vec<Case> {
     let case = |row: &Row| {
         let name = columns.iter().map(|column| row.label(column)).collect::<Vec<_>>().join(" ");
-        Case::new(name, || row.run(run))
+        Case::sampled(name, || row.run(run))
     };
     Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }

@@ -206,7 +206,7 @@ pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
     };
     let case = |row: &Row| {
         let name = format!("{} servers, {} points", row.label("servers"), row.label("virtual_nodes_per_server"));
-        Case::new(name, || row.run(run))
+        Case::sampled(name, || row.run(run))
     };
     Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }

@@ -37,7 +37,15 @@ pub(crate) fn replication(file: &str) -> Vec<Case> {
             "sloppy-quorum" => database_replication::sloppy_quorum,
             _ => return Case::new(id, || Err(format!("unknown kind {kind}"))),
         };
-        Case::new(format!("{id}, {kind}"), || run(&input, &expected))
+
+        let name = format!("{id}, {kind}");
+        let is_statistical =
+            ["quorum-overlap", "staleness-after-commit", "staleness-real-delays"].contains(&kind.as_str());
+        if is_statistical {
+            Case::sampled(name, || run(&input, &expected))
+        } else {
+            Case::new(name, || run(&input, &expected))
+        }
     };
     file.cases.into_iter().map(case).collect()
 }
