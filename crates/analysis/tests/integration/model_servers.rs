@@ -62,6 +62,10 @@ fn a_batch_costs_less_than_its_requests_one_by_one() {
 
 /// Runs `models` on the shared GPUs of a service, with a request rate for each model.
 fn run_shared(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Results {
+    run_shared_for("2h", models, servers, rates, more)
+}
+
+fn run_shared_for(duration: &str, models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Results {
     let endpoints: String = rates.iter().map(|(name, _)| format!("\"{name}\": [Use(of: \"{name}\")], ")).collect();
     let workloads: String = rates
         .iter()
@@ -69,7 +73,7 @@ fn run_shared(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) ->
         .collect();
     crate::helpers::run(format!(
         r#"Scenario(
-            name: "shared", duration: "2h", warm_up: "5min",
+            name: "shared", duration: "{duration}", warm_up: "5min",
             components: {{ {models} }},
             services: {{ "chat": (replicas: {servers}, workers: None, endpoints: {{ {endpoints} }}) }},
             workloads: {{ {workloads} }},
@@ -83,8 +87,13 @@ fn models_on_the_same_gpu_share_its_time() {
     let time = r#"step_time: Linear(fixed: "10ms", per_prompt_token: "0ms", per_decoding_request: "0ms")"#;
     let both = |on: &str, gpus: &str| {
         let model = format!(r#"Llm({on} gpu_memory_utilization: "45%", {time})"#);
-        let results =
-            run_shared(&format!(r#""a": {model}, "b": {model}, {gpus}"#), 1, &[("a", "5/s"), ("b", "5/s")], "");
+        let results = run_shared_for(
+            "15min",
+            &format!(r#""a": {model}, "b": {model}, {gpus}"#),
+            1,
+            &[("a", "5/s"), ("b", "5/s")],
+            "",
+        );
         value(&results, "workload", "a-users", "latency.mean")
     };
     // Expect 1,005 ms without GPU sharing: each request takes 100 generation steps of 10 ms, and waits half a step to

@@ -49,10 +49,11 @@ fn every_header_comment_suggests_valid_experiments() {
         let experiments: Vec<Vec<String>> =
             header_comment.lines().map(overrides).filter(|list| !list.is_empty()).collect();
         assert!(experiments.len() >= 3, "{name} has {} experiments", experiments.len());
+        let unchanged = support::load(name, &[]);
         for experiment in &experiments {
             let experiment: Vec<&str> = experiment.iter().map(String::as_str).collect();
             let changed = support::load(name, &experiment);
-            assert_ne!(changed.scenario, support::load(name, &[]).scenario, "{name}: {experiment:?} changes nothing");
+            assert_ne!(changed.scenario, unchanged.scenario, "{name}: {experiment:?} changes nothing");
         }
     }
 }

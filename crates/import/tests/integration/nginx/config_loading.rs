@@ -53,7 +53,10 @@ fn cyclic_and_exponentially_growing_includes_are_errors() {
         error(&[("0.inc", "include 1.inc;"), ("1.inc", "\ninclude 0.inc;")]),
         "1.inc:2: include: the file includes itself"
     );
-    let doubling: Vec<_> = (0..40).map(|n| (format!("{n}.inc"), format!("include {}.inc;", n + 1).repeat(2))).collect();
+    // Larger files reach the size limit after fewer inclusions.
+    let comment = "#".repeat(16_000);
+    let doubling: Vec<_> =
+        (0..40).map(|n| (format!("{n}.inc"), format!("include {}.inc;", n + 1).repeat(2) + &comment)).collect();
     let doubling: Vec<_> = doubling.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
     assert!(error(&doubling).contains("too many files are included"));
 }
