@@ -86,7 +86,10 @@ const BY_GROUP: [(&str, &str, &str, &str); 6] = [
 ];
 
 fn unsupported(what: &str, remedy: &str) -> Format {
-    let affects_traffic = remedy == BY_HAND || what.contains("Helm");
+    unsupported_with_effect(what, remedy, remedy == BY_HAND)
+}
+
+fn unsupported_with_effect(what: &str, remedy: &str, affects_traffic: bool) -> Format {
     Format::Unsupported { reason: format!("{what} is not supported; {remedy}"), affects_traffic }
 }
 
@@ -148,8 +151,10 @@ fn objects(outline: Outline, text: &str) -> Format {
             || object.api_version.starts_with("openslo")
     };
     match objects.iter().find_map(reference) {
-        Some((.., what, remedy)) if objects.iter().all(|object| reference(object).is_some() || is_support(object)) => {
-            unsupported(what, remedy)
+        Some((_, kind, what, remedy))
+            if objects.iter().all(|object| reference(object).is_some() || is_support(object)) =>
+        {
+            unsupported_with_effect(what, remedy, matches!(*kind, "HelmRelease" | "HelmChart"))
         }
         _ if objects.iter().all(|object| typo_detection::is_other_format(&object.api_version, &object.kind)) => {
             Format::Other(Vec::new())

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use super::Survey;
 use super::address_setting_names::Name;
 use super::dependency_evidence::{Clue, Mention, Strength, Target};
+use crate::field_accounting::Reason;
 use crate::system::{Role, Workload};
 use crate::value_origin::Origin;
 
@@ -40,7 +41,7 @@ pub(super) struct Node {
     /// The calls that the scenario cannot represent, each with the reason.
     pub(super) omitted: Vec<(Rc<Mention>, String)>,
     /// The addresses that look misconfigured, so that calls to them may fail in the real system, each with the reason.
-    pub(super) mistakes: Vec<(Rc<Mention>, String)>,
+    pub(super) mistakes: Vec<(Rc<Mention>, Reason)>,
 }
 
 impl Link {
@@ -165,7 +166,7 @@ impl Builder<'_> {
         // are not in the imported files.
         if is_internal && self.survey.workload(self.index).kind == "Container" {
             self.remark(format!("Has the address of {host} ({by}), which is not started, so no call is imported."));
-            let reason = || "no service that is started has the name in this address, so calls fail".to_owned();
+            let reason = || "no service that is started has the name in this address, so calls fail".into();
             self.node.mistakes.extend((clue.strength == Strength::Own).then(|| (Rc::clone(&clue.mention), reason())));
             return self.reject(clue, "the Compose service is not started");
         }

@@ -8,8 +8,9 @@ use super::address_setting_names::Name;
 use super::dependency_evidence::{Mention, Strength, Target};
 use super::guessed_calls::{engine, stores, unused_stores, uses};
 use super::{Survey, addresses};
-use crate::field_accounting::UNKNOWN_HOST;
+use crate::field_accounting::{Missing, Reason};
 
+const UNKNOWN_HOST: &str = "no Service in the files has the name in this address, so calls fail unless it exists";
 const LOCAL: &str = "the address is the container itself, so calls fail";
 
 /// Reports each in-cluster host name that matches no Service. If the name suggests a store and exactly one store of
@@ -29,7 +30,7 @@ pub(super) fn unknown_hosts(survey: &Survey<'_>, nodes: &mut [Node]) {
                 reason += &format!("; the scenario uses {} instead", survey.workload(*store).name);
                 link.callee = Callee::Store(*store);
             }
-            node.mistakes.push((Rc::clone(&link.mention), reason));
+            node.mistakes.push((Rc::clone(&link.mention), Reason::missing(Missing::Object, reason)));
         }
     }
 }
@@ -49,7 +50,7 @@ pub(super) fn local_stores(survey: &Survey<'_>, nodes: &mut [Node]) {
             let is_called = is_store && !name.is_not_called() && found.iter().any(|address| is_local(address.host));
             if is_called && !uses(survey, &nodes[index], name.engines()) {
                 let mention = Mention::new(Target::Service(String::new()), &variable.name, &variable.value.origin);
-                nodes[index].mistakes.push((Rc::new(mention), LOCAL.to_owned()));
+                nodes[index].mistakes.push((Rc::new(mention), LOCAL.into()));
             }
         }
     }

@@ -25,7 +25,6 @@ mod shared_address_lists;
 mod workload_index;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
 use self::address_resolution::{Callee, Link, Node};
 pub(crate) use self::addresses::{called_local_port, lines_by_path, lines_by_section};
@@ -208,11 +207,19 @@ fn remark(survey: &Survey<'_>, index: usize, unused_addresses: usize) -> Option<
 fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[Clue]) {
     let caller = system.workloads[index].name.clone();
     let kind = system.workloads[index].kind.replace("Container", "compose");
-    let omission = |(mention, reason): (Rc<Mention>, String)| {
-        Some(Omission::new(mention.origin.location()?.clone(), &kind, &caller, &mention.by).reason(reason))
-    };
-    node.omitted.into_iter().filter_map(omission).for_each(|entry| system.ledger.report(entry));
-    node.mistakes.into_iter().filter_map(omission).for_each(|entry| system.ledger.report_as_is(entry));
+    let omission =
+        |mention: &Mention| Some(Omission::new(mention.origin.location()?.clone(), &kind, &caller, &mention.by));
+    for (mention, reason) in node.omitted {
+        if let Some(omission) = omission(&mention) {
+            system.ledger.report(omission.reason(reason));
+        }
+    }
+    for (mention, reason) in node.mistakes {
+        if let Some(omission) = omission(&mention) {
+            system.ledger.report_as_is(omission.reason(reason));
+        }
+    }
+
     let (edges, stores) = Default::default();
     let mut outgoing = Outgoing { edges, stores, is_router: node.is_router, period, remarks: node.remarks };
     for link in node.links {

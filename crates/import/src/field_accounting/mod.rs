@@ -5,6 +5,7 @@
 
 pub(crate) mod exposure;
 mod field_severity;
+mod reason;
 mod redaction;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,18 +15,13 @@ use serde::Serialize;
 
 use self::exposure::Exposure;
 use self::field_severity::{Class, Classes};
+pub(crate) use self::reason::{Missing, Reason};
 pub(crate) use self::redaction::{HIDDEN, is_amount_or_keyword, node as shown_value};
 use crate::value_origin::{Location, Origin};
 use crate::yaml::{Node, Use, Value, shown_key};
 
 /// What the reason of an omission says after the name of an object that may be managed elsewhere.
 pub(crate) const MAY_EXIST: &str = "is not in the files; import it if it exists";
-/// The reason for an address in the cluster that no imported Service has.
-pub(crate) const UNKNOWN_HOST: &str =
-    "no Service in the files has the name in this address, so calls fail unless it exists";
-/// The reason for a selector that matches no imported pod.
-pub(crate) const NO_PODS: &str =
-    "no pod in the files has these labels; import its pods if they exist, since requests fail otherwise";
 
 /// A field of the input that the scenario does not model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -52,6 +48,9 @@ pub struct Omission {
     /// The events that expose the omission, if its reader knows them.
     #[serde(skip)]
     pub(crate) exposure: Option<Exposure>,
+    /// What the field refers to, if the files lack it.
+    #[serde(skip)]
+    pub(crate) missing: Option<Missing>,
 }
 
 impl Omission {
@@ -70,6 +69,7 @@ impl Omission {
             affects_traffic: true,
             is_mistake: false,
             exposure: None,
+            missing: None,
         }
     }
 
@@ -81,9 +81,13 @@ impl Omission {
     /// Whether this is a reference to an object that the files lack, but that the cluster may have.
     #[doc(hidden)]
     pub fn may_exist_elsewhere(&self) -> bool {
-        self.reason
-            .as_ref()
-            .is_some_and(|reason| [MAY_EXIST, UNKNOWN_HOST, NO_PODS].iter().any(|own| reason.contains(own)))
+        matches!(self.missing, Some(Missing::Object | Missing::Pods))
+    }
+
+    /// Whether the field names an object that the files lack, however likely the cluster is to have it.
+    #[doc(hidden)]
+    pub fn names_missing_object(&self) -> bool {
+        matches!(self.missing, Some(Missing::Object | Missing::ExpectedObject))
     }
 
     /// Attaches the field's value from a non-YAML file, redacting any word that could be a secret.
@@ -96,8 +100,9 @@ impl Omission {
         Omission { exposure: Some(exposure), ..self }
     }
 
-    pub(crate) fn reason(self, reason: impl Into<String>) -> Omission {
-        Omission { reason: Some(reason.into()), ..self }
+    pub(crate) fn reason(self, reason: impl Into<Reason>) -> Omission {
+        let Reason { text, missing } = reason.into();
+        Omission { reason: Some(text), missing, ..self }
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Reading;
 use crate::calls::{Host, Hosts};
-use crate::field_accounting::Omission;
+use crate::field_accounting::{Missing, Omission, Reason};
 use crate::system::{
     Failure, Forward, NameServer, PoolServer, PoolTarget, Proxy, ProxyBackend, ServerPool, System, Workload,
 };
@@ -160,7 +160,8 @@ impl Resolver {
                 let mut places =
                     [&server.address.origin].into_iter().chain(&forward.origins).filter_map(Origin::location);
                 if let (Some(Address::Missing), Some(place)) = (address, places.next()) {
-                    system.ledger.report_as_is(Omission::new(place.clone(), "proxy", name, "server").reason(MISSING));
+                    let reason = Reason::missing(Missing::ExpectedObject, MISSING);
+                    system.ledger.report_as_is(Omission::new(place.clone(), "proxy", name, "server").reason(reason));
                 }
             }
         }

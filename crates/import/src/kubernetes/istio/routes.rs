@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{destination_of, exported_to};
 use crate::Reading;
+use crate::field_accounting::{MAY_EXIST, Missing, Reason};
 use crate::kubernetes::mesh::{self, percentage, positive_seconds};
 use crate::kubernetes::{Object, labels};
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, RouteTable, Router};
@@ -98,7 +99,8 @@ fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Re
                     reading
                         .system
                         .note(&name, format!("the {source} delegates to {delegate}, which is not in the files"));
-                    let reason = "it is not in the files; import it if it exists, since requests fail otherwise";
+                    let reason =
+                        Reason::missing(Missing::Object, format!("it {MAY_EXIST}, since requests fail otherwise"));
                     object.report_as_is(&node.key("delegate").location, reason, reading);
                 }
             }

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Findings, Object, containers, is_placeholder, items};
-use crate::field_accounting::MAY_EXIST;
+use crate::field_accounting::{MAY_EXIST, Missing, Reason};
 use crate::yaml::Node;
 
 /// The ConfigMaps that controllers put into every namespace.
@@ -93,16 +93,18 @@ impl<'a> Index<'a> {
     }
 
     /// The message for a reference to a missing object, or `None` if it should not be reported.
-    fn missing(&self, kind: &'a str, name: &str) -> Option<String> {
+    fn missing(&self, kind: &'a str, name: &str) -> Option<Reason> {
         let what = match variants(name).find_map(|variant| self.unused.get(&(kind, variant))) {
             Some(other) if *other == name => format!("the {kind} {name} is in another namespace"),
             Some(other) => format!("the files have the {kind} {other}, but not {name}"),
             None if kind == "ConfigMap" => {
-                return Some(format!("the ConfigMap {name} {MAY_EXIST}, since the pod never starts without it"));
+                let text = format!("the ConfigMap {name} {MAY_EXIST}, since the pod never starts without it");
+                return Some(Reason::missing(Missing::Object, text));
             }
             None => return None,
         };
-        Some(format!("{what}; import it if it exists, since the pod never starts without it"))
+        let text = format!("{what}; import it if it exists, since the pod never starts without it");
+        Some(Reason::missing(Missing::ExpectedObject, text))
     }
 }
 

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 pub(super) use self::routes::check_backends;
 use super::{JOBS, Object, State, WORKLOADS, is_among, live_state};
 use crate::Reading;
-use crate::field_accounting::Omission;
+use crate::field_accounting::{Omission, Reason};
 use crate::system::System;
 use crate::value_origin::Location;
 use crate::yaml::{Node, Use, Value};
@@ -50,10 +50,10 @@ pub(super) struct Pending {
 
 /// The misconfigurations found in one object, each with its position and an explanation.
 #[derive(Default)]
-struct Findings(Vec<(Location, String)>);
+struct Findings(Vec<(Location, Reason)>);
 
 impl Findings {
-    fn add(&mut self, node: &Node, reason: impl Into<String>) {
+    fn add(&mut self, node: &Node, reason: impl Into<Reason>) {
         self.0.push((node.location.clone(), reason.into()));
     }
 }
@@ -160,7 +160,7 @@ impl<'a> Object<'a> {
     }
 
     /// Reports that the field at `location` causes an outage.
-    pub(super) fn report_as_is(&self, location: &Location, reason: impl Into<String>, reading: &mut Reading<'_>) {
+    pub(super) fn report_as_is(&self, location: &Location, reason: impl Into<Reason>, reading: &mut Reading<'_>) {
         let omission = self.field(location, reading).reason(reason);
         reading.system.ledger.report_as_is(omission);
     }

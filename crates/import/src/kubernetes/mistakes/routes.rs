@@ -3,7 +3,7 @@
 use super::Object;
 use super::services::{has_known_ports, is_port};
 use crate::Reading;
-use crate::field_accounting::MAY_EXIST;
+use crate::field_accounting::{MAY_EXIST, Missing, Reason};
 use crate::system::{Backend, RouteRule, Router, Service, Strategy, System};
 
 /// Adds a note and a report entry for each backend of `rule` that `router` cannot reach.
@@ -37,11 +37,14 @@ fn note(system: &mut System, name: &str, source: &str, backend: &Backend) {
     }
 }
 
-fn defect(backend: &Backend, takes_target: bool, system: &System) -> Option<String> {
+fn defect(backend: &Backend, takes_target: bool, system: &System) -> Option<Reason> {
     let Backend { host, port, subset, rejection, .. } = backend;
     let Some(service) = system.destination(host) else {
         let is_generated = port.as_deref() == Some("use-annotation") || is_created_by_flagger(host, system);
-        return (!is_generated).then(|| format!("{host} {MAY_EXIST}, since requests fail otherwise"));
+        if is_generated {
+            return None;
+        }
+        return Some(Reason::missing(Missing::Object, format!("{host} {MAY_EXIST}, since requests fail otherwise")));
     };
     let subset = subset.as_ref().map(|name| (name, service.subsets.iter().find(|known| known.subset == *name)));
     let cause = match (rejection, subset, port) {
@@ -55,7 +58,7 @@ fn defect(backend: &Backend, takes_target: bool, system: &System) -> Option<Stri
         }
         _ => return None,
     };
-    Some(format!("{cause}, so the requests of this route fail"))
+    Some(format!("{cause}, so the requests of this route fail").into())
 }
 
 fn has_port(service: &Service, port: &str, takes_target: bool, system: &System) -> bool {

@@ -6,8 +6,8 @@ use super::super::selectors::{POD_INDEX, POD_NAME, labels};
 use super::ports::{Evidence, protocol};
 use super::{Object, is_placeholder, items};
 use crate::Reading;
-use crate::field_accounting::NO_PODS;
 use crate::field_accounting::Omission;
+use crate::field_accounting::{Missing, Reason};
 use crate::system::{Arrival, Controller, Service, Strategy, System, Workload, serving_ports};
 use crate::yaml::Node;
 
@@ -174,8 +174,8 @@ fn selector(object: &Object<'_>, service: &Service, selection: &Selection, readi
         || wanted.keys().any(|key| ADDED_LABELS.contains(&key.as_str()))
         || serving_ports(service).next().is_none();
     let is_exposed = matches!(service.kind.as_str(), "LoadBalancer" | "NodePort");
-    let reason = NO_PODS;
-    let omission = object.field(&node.location, reading).reason(reason);
+    let text = "no pod in the files has these labels; import its pods if they exist, since requests fail otherwise";
+    let omission = object.field(&node.location, reading).reason(Reason::missing(Missing::Pods, text));
     Some(Omission { affects_traffic: (is_meant || is_exposed) && !is_foreign, ..omission })
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{Findings, Object, is_placeholder, items};
+use crate::field_accounting::{Missing, Reason};
 use crate::yaml::Node;
 
 /// The PersistentVolumeClaims defined in the imported files.
@@ -38,7 +39,8 @@ impl<'a> Claims<'a> {
             let is_generated = name.rsplit_once('-').is_some_and(|(start, _)| self.generated.contains(start));
             if !self.names.is_empty() && !self.names.contains(name) && !is_generated {
                 let advice = "import it if it exists, since the pod stays Pending without it";
-                found.add(node, format!("the files have other claims, but not {name}; {advice}"));
+                let text = format!("the files have other claims, but not {name}; {advice}");
+                found.add(node, Reason::missing(Missing::ExpectedObject, text));
             }
         }
     }
