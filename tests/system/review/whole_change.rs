@@ -197,6 +197,18 @@ fn an_unchanged_gap_puts_only_a_related_change_in_doubt_until_it_is_accepted() {
 }
 
 #[test]
+fn words_in_the_name_of_a_file_do_not_excuse_its_gap() {
+    let file = "create unless it exists.yaml";
+    let gap = "          env: [{name: MAX_CONCURRENT_JOBS, value: '10'}]\n";
+    let scratch = Scratch::repository(&[(file, &(web(3) + gap))]);
+
+    scratch.replace(file, "replicas: 3", "replicas: 6");
+
+    let doubts = scratch.json(4, "review --base main . --fail-on-inconclusive")["doubts"].to_string();
+    assert!(doubts.contains("MAX_CONCURRENT_JOBS"), "{doubts}");
+}
+
+#[test]
 fn a_gain_in_the_drills_does_not_pass_beside_a_gap_that_can_undo_it() {
     if crate::support::skip_long("reviews") {
         return;

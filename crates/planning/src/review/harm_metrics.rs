@@ -43,8 +43,11 @@ pub(super) enum Measure {
     /// Requests that still wait for a response at the end.
     Hanging,
     Harm(Harm),
-    /// Whether the scenario check with this description fails.
-    Check(String),
+    /// Whether the scenario check with this `name` fails. `slo_of` is its workload, if the check is an SLO.
+    Check {
+        name: String,
+        slo_of: Option<String>,
+    },
     /// Whether a store violates its consistency guarantees.
     Guarantees,
     /// Whether a condition of this kind fails, as in `gameday run`.
@@ -72,7 +75,10 @@ impl Measure {
         all.push(Measure::Guarantees);
         if matches!(drill.kind, Kind::AsWritten | Kind::NoFault) {
             let checks = trial.assessment.checks().iter().filter(|own| !is_violation(own));
-            all.extend(checks.map(|own| Measure::Check(check_name(own))));
+            for assessed in checks {
+                let slo_of = assessed.check.slo().map(|(workload, _)| workload.to_owned());
+                all.push(Measure::Check { name: check_name(assessed), slo_of });
+            }
             all.extend(
                 ConditionKind::ALL.iter().filter(|kind| !kind.concerns_scenario()).copied().map(Measure::Condition),
             );
@@ -88,7 +94,7 @@ impl Measure {
             Measure::Harm(Harm::BlockedDrain) => "the drain is blocked".to_owned(),
             Measure::Harm(Harm::BlockedRollout) => "the rollout is blocked".to_owned(),
             Measure::Harm(harm) => harm.label(),
-            Measure::Check(check) => format!("the check {check} fails"),
+            Measure::Check { name, .. } => format!("the check {name} fails"),
             Measure::Guarantees => "a store violates its consistency guarantees".to_owned(),
             Measure::Condition(ConditionKind::SteadyState) => "a steady state is violated".to_owned(),
             Measure::Condition(ConditionKind::Abort) => "the guard aborts the experiment".to_owned(),
@@ -99,7 +105,7 @@ impl Measure {
 
     /// Whether this metric is 0 or 1 in each run, so that its mean is a fraction of the runs.
     pub(super) fn is_share(&self) -> bool {
-        matches!(self, Measure::Check(_) | Measure::Guarantees | Measure::Condition(_)) || self.is_blockage()
+        matches!(self, Measure::Check { .. } | Measure::Guarantees | Measure::Condition(_)) || self.is_blockage()
     }
 
     pub(super) fn is_blockage(&self) -> bool {
@@ -116,7 +122,9 @@ impl Measure {
             Measure::Requests => workloads.iter().map(bad).sum(),
             Measure::Hanging => workloads.iter().map(|name| of(name, "unfinished")).sum(),
             Measure::Harm(harm) => trial.metric("run", "", harm.metric()).unwrap_or(0.0),
-            Measure::Check(name) => f64::from(!checks.any(|own| check_name(own) == *name && own.is_acceptable())),
+            Measure::Check { name, .. } => {
+                f64::from(!checks.any(|own| check_name(own) == *name && own.is_acceptable()))
+            }
             Measure::Guarantees => f64::from(checks.any(is_violation)),
             Measure::Condition(kind) => {
                 let fails = |own: &Condition| own.kind == *kind && own.verdict == Verdict::Fail;

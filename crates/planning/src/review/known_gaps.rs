@@ -6,6 +6,10 @@
 
 use std::collections::BTreeMap;
 
+use gameday_spec::schema::Scenario;
+use gameday_spec::validate;
+use import::Omission;
+use import::changes::Change;
 use sim_core::rng::hash_name;
 
 use super::results::Review;
@@ -20,24 +24,41 @@ const TOPICS: [&str; 5] = [
     "affinity zone topology toleration node priority schedul volume",
     "dns timeout retr keepalive connect upstream probe health proxy ingress route virtualservice destinationrule",
 ];
+const WORKLOADS: [&str; 3] = ["Deployment", "StatefulSet", "DaemonSet"];
+
+/// The `omissions` that an imported `scenario` lists under `not_modelled`, by the message of their gap.
+pub(super) fn omissions_by_message<'a>(
+    scenario: &Scenario,
+    omissions: &'a [Omission],
+) -> BTreeMap<String, &'a Omission> {
+    let by_entry = BTreeMap::from_iter(omissions.iter().map(|omission| (omission.to_string(), omission)));
+
+    let mut by_message = BTreeMap::new();
+    // The gaps of a scenario start with its own entries, in their order.
+    for (entry, gap) in scenario.not_modelled.iter().zip(validate::gaps(scenario)) {
+        if let Some(omission) = by_entry.get(&entry.0.what) {
+            by_message.insert(gap.problem.message, *omission);
+        }
+    }
+    by_message
+}
 
 /// Adds each of the `gaps` of an imported service to `review` as a doubt, or as a note if it is unrelated or `accepted`.
-pub(super) fn weigh(gaps: &[String], accepted: &BTreeMap<String, String>, review: &mut Review) {
-    let open = review.changes.iter().filter(|own| own.is_modelled && !own.change.raises_resources());
-    let open = Vec::from_iter(open.map(|own| (&own.change.object, topics(&own.change.object, &own.change.field))));
+///
+/// A gap that is not among the `omissions`, such as an unreadable file, is related to every change.
+pub(super) fn weigh(
+    gaps: &[String],
+    omissions: &BTreeMap<String, &Omission>,
+    accepted: &BTreeMap<String, String>,
+    review: &mut Review,
+) {
+    let modelled = review.changes.iter().filter(|reviewed| reviewed.is_modelled).map(|reviewed| &reviewed.change);
+    let changes = Vec::from_iter(modelled.filter(|change| !change.raises_resources()));
+
     let mut unrelated = 0;
     for gap in gaps {
-        // The message is "introduction: position: object: field = value (reason)".
-        let mut parts = gap.splitn(4, ": ").skip(2);
-        let (object, field) = (parts.next().unwrap_or_default(), parts.next());
-        let own = field.map(|field| topics(object, field.split(" (").next().unwrap_or(field))).unwrap_or_default();
-        let is_related = |(changed, change): &(&String, Vec<usize>)| {
-            let is_same_topic = change.is_empty() || own.is_empty() || own.iter().any(|topic| change.contains(topic));
-            is_same_topic && !are_other_workloads(changed, object)
-        };
-        // The old version is deployed, so the objects that it refers to exist, even if they are not in the files.
-        let is_reference = ["import it if it exists", "unless it exists"].iter().any(|words| gap.contains(words));
-        let counts = !is_reference && open.iter().any(is_related);
+        let omission = omissions.get(gap);
+        let counts = changes.iter().any(|change| omission.is_none_or(|omission| is_related(omission, change)));
         let id = id(gap);
         match accepted.get(&id) {
             _ if !counts => unrelated += 1,
@@ -52,17 +73,32 @@ pub(super) fn weigh(gaps: &[String], accepted: &BTreeMap<String, String>, review
     review.notes.extend((unrelated > 0).then(|| format!("{note} `gameday audit` lists them.")));
 }
 
-/// Whether a `changed` object, such as `Deployment web`, and the object of a gap are two different workloads.
-fn are_other_workloads(changed: &str, of_gap: &str) -> bool {
-    let is_workload =
-        |own: &&str| ["Deployment ", "StatefulSet ", "DaemonSet "].iter().any(|kind| own.starts_with(kind));
-    // In a gap, the name may end in its namespace.
-    [changed, of_gap].iter().all(is_workload) && !of_gap.starts_with(changed)
+/// Whether the setting that `omission` leaves out can alter the effect of `change`.
+fn is_related(omission: &Omission, change: &Change) -> bool {
+    // The old version is deployed, so the objects that it refers to exist, even if they are not in the files.
+    if omission.names_missing_object() {
+        return false;
+    }
+
+    let (kind, name) = change.object.split_once(' ').unwrap_or((&change.object, ""));
+    let are_workloads = WORKLOADS.contains(&kind) && WORKLOADS.contains(&omission.kind.as_str());
+    // The name of an omission may end in its namespace.
+    let is_same_object = omission.kind == kind && omission.name.starts_with(name);
+    if are_workloads && !is_same_object {
+        return false;
+    }
+    if omission.field.is_empty() {
+        return true;
+    }
+
+    let setting = format!("{} {}", omission.field, omission.value.as_deref().unwrap_or_default());
+    let of_setting = topics(&omission.kind, &setting);
+    let of_change = topics(kind, &change.field);
+    of_setting.is_empty() || of_change.is_empty() || of_setting.iter().any(|topic| of_change.contains(topic))
 }
 
-/// The indices of the topics of a `field`. The names of the `object` and of a container say nothing about them.
-fn topics(object: &str, field: &str) -> Vec<usize> {
-    let kind = object.split(' ').next().unwrap_or_default();
+/// The indices of the topics of a `field` in an object of this `kind`. A container's name says nothing about them.
+fn topics(kind: &str, field: &str) -> Vec<usize> {
     let field =
         field.split_once("ontainers[").and_then(|(_, rest)| rest.split_once(']')).map_or(field, |(_, rest)| rest);
     let text = format!("{kind} {field}").to_lowercase();

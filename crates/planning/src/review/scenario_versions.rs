@@ -34,6 +34,8 @@ pub(super) struct Version {
     pub(super) mistakes: Vec<Flaw>,
     /// The settings, other than mistakes, that can affect traffic but are not modelled in the scenario.
     pub(super) omissions: Vec<Flaw>,
+    /// Everything that the import leaves out, mistakes included.
+    pub(super) not_modelled: Vec<Omission>,
 }
 
 /// The version of one [`Side`], once it has been needed. Drafting it takes as long as many drills of a large system.
@@ -128,9 +130,12 @@ impl Side {
 
     pub(super) fn version(&self) -> Result<Version, Diagnostics> {
         match self {
-            Side::Scenario(source, _) => {
-                Ok(Version { scenario: Item::parse(source)?, mistakes: Vec::new(), omissions: Vec::new() })
-            }
+            Side::Scenario(source, _) => Ok(Version {
+                scenario: Item::parse(source)?,
+                mistakes: Vec::new(),
+                omissions: Vec::new(),
+                not_modelled: Vec::new(),
+            }),
             Side::Configuration(snapshot) => imported(&snapshot.imported.system),
         }
     }
@@ -168,7 +173,12 @@ fn imported(system: &System) -> Result<Version, Diagnostics> {
     let others =
         draft.omissions().iter().filter(|omission| system.bears_on_resilience(omission) && !is_mistake(omission));
     let omissions = others.map(Flaw::from_omission).collect();
-    Ok(Version { scenario, omissions, mistakes: mistakes(system, draft.omissions()) })
+    Ok(Version {
+        scenario,
+        omissions,
+        mistakes: mistakes(system, draft.omissions()),
+        not_modelled: draft.omissions().to_vec(),
+    })
 }
 
 /// The old and the new version, and the changes between them.

@@ -99,7 +99,9 @@ impl<'a> ReviewStages<'a> {
         self.excuse_first_cpu_limits(&mut differences, review);
         trade_offs::weigh(&differences, review);
         unmasked?;
-        known_gaps::weigh(&self.gaps, self.case.accepted, review);
+        let omissions =
+            known_gaps::omissions_by_message(self.scenarios[1], &self.intermediates.versions.head.not_modelled);
+        known_gaps::weigh(&self.gaps, &omissions, self.case.accepted, review);
         for (difference, finding) in differences.iter().zip(&mut review.findings) {
             let is_wanted = finding.effect == Effect::Worse && !finding.changes.is_empty();
             if let Some(version) = is_wanted.then(|| self.intermediates.valid_without(&finding.changes)).flatten() {
@@ -320,13 +322,13 @@ impl<'a> ReviewStages<'a> {
     /// Whether `measure` is the check of requests that the import has invented for a service, which the new version
     /// removes. The removal is a doubt already.
     fn is_invented(&self, measure: &Measure) -> bool {
-        let (Measure::Check(check), Some(base)) = (measure, self.case.base.snapshot()) else { return false };
+        let Measure::Check { slo_of: Some(name), .. } = measure else { return false };
+        let Some(base) = self.case.base.snapshot() else { return false };
         let [old, new] = self.scenarios;
-        let mut gone = old.workloads.iter().filter(|(name, _)| !new.workloads.contains_key(*name));
-        gone.any(|(name, workload)| {
-            let has_no_port = || workload.targets().iter().all(|(_, to)| base.has_no_port(split_reference(to).0));
-            check.starts_with(&format!("{name} ")) && (self.case.assumptions.is_none() || has_no_port())
-        })
+        let Some(removed) = old.workloads.get(name).filter(|_| !new.workloads.contains_key(name)) else { return false };
+
+        self.case.assumptions.is_none()
+            || removed.targets().iter().all(|(_, to)| base.has_no_port(split_reference(to).0))
     }
 
     /// Adds what keeps the new version's runs of `drill` from being evidence.
