@@ -104,6 +104,18 @@ fn a_render_command_is_shown_without_its_arguments() {
 }
 
 #[test]
+fn a_render_command_that_is_written_as_for_a_shell_is_hidden() {
+    for command in [r#""tk --tla-str hunter2""#, r#""TOKEN=hunter2 tk show""#, r#""TOKEN=hunter2", "tk""#] {
+        let scratch = project(r#"render: ["true"]"#);
+        scratch.replace("gameday.ron", r#""true""#, command);
+
+        let output = scratch.expect(0, "audit --list");
+        assert!(output.contains("the output of `...`") && !output.contains(SECRET), "{output}");
+        assert_hidden(&scratch, 0, "review --base main . --target web");
+    }
+}
+
+#[test]
 fn an_error_in_the_project_file_quotes_no_value() {
     for (options, error) in [
         (r#"set: "motd=hunter2""#, "wrong type"),

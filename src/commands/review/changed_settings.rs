@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use gameday_syntax::outline::{Body, Group, Kind, Node, Outline};
 use gameday_syntax::scan::comment_len;
-use import::layout::targets::redacted_assignment;
+use import::layout::targets::{is_program_name, redacted_assignment};
 use similar::{Algorithm, ChangeTag, capture_diff_slices};
 
 const HIDDEN: &str = "...";
@@ -82,8 +82,7 @@ impl Redactor<'_> {
             ["assume" | "ignore" | "accepted", ..]
             | ["targets", _, "paths" | "values" | "env_files" | "assume" | "profiles", ..]
             | ["targets", _, "release" | "namespace" | "api_versions", ..] => written.to_owned(),
-            // The program can be a whole command line, by mistake.
-            ["targets", _, "render", "program"] if !written.contains(char::is_whitespace) => written.to_owned(),
+            ["targets", _, "render", "program"] if is_program_name(written.trim_matches('"')) => written.to_owned(),
             ["targets", _, "set", ""] if !written.contains('\n') => {
                 format!("\"{}\"", redacted_assignment(written.trim_matches('"')))
             }

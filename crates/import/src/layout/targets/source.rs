@@ -160,10 +160,18 @@ fn downloaded(remote: &RemoteChart, release: &Release, request: &Request) -> Res
 
 /// A render command without its arguments, any of which can be a secret.
 pub(super) fn redacted_command(words: &[String]) -> String {
-    // The first word can be a whole command line, by mistake.
-    let mut parts = words.iter().flat_map(|word| word.split_whitespace());
-    let program = parts.next().unwrap_or_default();
-    if parts.next().is_some() { format!("{program} ...") } else { program.to_owned() }
+    match words {
+        [program] if is_program_name(program) => program.clone(),
+        [program, ..] if is_program_name(program) => format!("{program} ..."),
+        _ => "...".to_owned(),
+    }
+}
+
+/// Whether the first word of a render command is only a name or a path, and so can be shown. By mistake, it can be a
+/// whole command line, or a variable such as `TOKEN=value`.
+#[doc(hidden)]
+pub fn is_program_name(word: &str) -> bool {
+    word.chars().all(|letter| letter.is_alphanumeric() || r"._-/\".contains(letter))
 }
 
 fn output_of(words: &[String], inputs: &[PathBuf], target: &Target) -> Result<Rendered, LoadError> {
