@@ -133,3 +133,12 @@ fn check_reads_the_newer_settings_of_a_text_that_is_still_to_be_composed() {
 
     assert_eq!(language::check(scenario, &source, files).unwrap().inputs.allowances(), [Allowance::Abort]);
 }
+
+#[test]
+fn a_script_runs_beside_a_newer_setting() {
+    let short = ["duration=4min", "replications=1"];
+    let extended = load("scripted-autoscaler", &[&short[..], &["allow=[Abort]"]].concat());
+
+    assert!(language::validate::validate(&extended.scenario, &extended.inputs).is_empty());
+    assert_eq!(digest(&extended), digest(&load("scripted-autoscaler", &short)));
+}

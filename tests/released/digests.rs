@@ -22,7 +22,12 @@ fn digest_of_binary(scenario: &str, overrides: &[&str]) -> String {
 #[test]
 fn each_library_scenario_has_the_same_digest_through_the_released_functions_and_the_binary() {
     for (name, overrides) in sampled_library() {
-        assert_eq!(digest(&load(name, overrides)), digest_of_binary(name, overrides), "{name}");
+        let expected = digest_of_binary(name, overrides);
+        assert_eq!(digest(&load(name, overrides)), expected, "{name}");
+
+        // With a newer setting, the conversion passes through the scenario's text.
+        let extended = [overrides, &["allow=[Abort]"][..]].concat();
+        assert_eq!(digest(&load(name, &extended)), expected, "{name} with a newer setting");
     }
 }
 

@@ -19,6 +19,7 @@ use sim_core::dist::{Distribution, Recordings};
 use sim_core::{SimDuration, Time};
 
 pub use self::prometheus_rule_files::{rule_files, rules_only};
+pub use self::scripts::share_scripts;
 use crate::csv_recordings::{self, FileError};
 use crate::data_files::DataFiles;
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Unknown, UnknownRange, Workload, walk};

@@ -103,6 +103,14 @@ impl<'a> Script<'a> {
         self.slot.0.get_or_init(compile);
     }
 
+    /// Stores the result of compiling `original`, which is the same script, if it has been compiled.
+    #[doc(hidden)]
+    pub fn attach_from(&self, original: &Script<'_>) {
+        if let Some(compiled) = original.slot.0.get() {
+            self.attach(|| compiled.clone());
+        }
+    }
+
     pub(crate) fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.code.is_some() == self.file.is_some(), "", "set either `code` or `file`");
         let field = if self.code.is_some() { "code" } else { "file" };

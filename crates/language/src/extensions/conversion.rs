@@ -45,6 +45,7 @@ impl Extensions {
         }
         let source = Source::new("", self.insert_into(&bare.written()));
         let mut whole = internal::Scenario::from_source(&source).expect("each value was written for such an owner");
+        gameday_spec::inputs::share_scripts(&bare, &whole);
 
         // A program may have edited the texts of `not_modelled` since their details were read.
         let details = std::mem::replace(&mut whole.not_modelled, bare.not_modelled);

@@ -30,6 +30,13 @@ impl Inputs {
     }
 }
 
+/// Gives the compiled scripts of `original` to `copy`, which was read from its text.
+pub fn share_scripts(original: &Scenario, copy: &Scenario) {
+    for (original, copy) in scripts(original).iter().zip(scripts(copy)) {
+        copy.attach_from(original);
+    }
+}
+
 fn scripts(scenario: &Scenario) -> Vec<Script<'_>> {
     let mut found = Vec::new();
     let mut policies: Vec<&CallPolicy> = scenario.bundles.values().flatten().collect();
