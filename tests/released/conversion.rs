@@ -44,7 +44,8 @@ fn every_newer_setting_is_the_same_after_a_conversion_in_both_directions() {
     assert_eq!(language::internal_parts(&released.scenario, &released.inputs).0, internal.scenario);
     assert_eq!(released.written(), internal.scenario.written());
     assert_eq!(released.identity(), internal.identity());
-    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 31);
+    // Each of the 31 settings, and `preempts` once more in the pod template of the release.
+    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 32);
 }
 
 #[test]
@@ -141,4 +142,47 @@ fn a_script_runs_beside_a_newer_setting() {
 
     assert!(language::validate::validate(&extended.scenario, &extended.inputs).is_empty());
     assert_eq!(digest(&extended), digest(&load("scripted-autoscaler", &short)));
+}
+
+#[test]
+fn a_program_reads_and_removes_a_newer_setting_in_the_pod_template_of_a_version() {
+    let Loaded { scenario, mut inputs, .. } = newer_settings();
+    let preempts = Setting::new("Pod", "**.pod.preempts", "");
+    assert_eq!(inputs.extensions.get(&preempts, "releases[0].version.pod"), Some(&false));
+
+    inputs.extensions.remove("releases[0].version.pod");
+
+    let (whole, _) = language::internal_parts(&scenario, &inputs);
+    let pod = whole.releases[0].version.pod.as_ref().unwrap();
+    assert_eq!((pod.preempts, pod.cpu), (true, "2".parse().ok()));
+}
+
+#[test]
+fn a_program_reads_and_copies_a_setting_that_is_written_with_its_default() {
+    let faults = r#"faults=[
+        (what: Slow(2.0), when: At("1s"), whole: false),
+        (what: Slow(3.0), when: At("2s"), whole: true),
+        (what: Slow(4.0), when: At("3s")),
+    ]"#;
+    let Loaded { scenario, mut inputs, .. } = language::parse(&shop(&[faults]), Path::new("")).unwrap();
+    let whole = Setting::new("Fault", "faults.*.whole", "");
+    let values = ["faults[0]", "faults[1]", "faults[2]"].map(|owner| inputs.extensions.get(&whole, owner));
+    assert_eq!(values, [Some(&false), Some(&true), None]);
+
+    inputs.extensions.copy("faults[0]", "faults[1]");
+
+    assert!(!language::internal_parts(&scenario, &inputs).0.faults[1].whole);
+}
+
+#[test]
+fn check_reads_the_newer_settings_of_a_text_without_the_other_fields() {
+    let scenario = Scenario::from_source(&shop(&[r#"faults=[(what: Slow(2.0), when: At("1s"))]"#])).unwrap();
+    let files = DataFiles::in_folder(Path::new(""));
+    let check = |text: &str| language::check(scenario.clone(), &Source::new("newer", text), files);
+
+    let checked = check("Scenario(allow: [Abort], faults: [(whole: true)])").unwrap();
+    assert_eq!(checked.inputs.allowances(), [Allowance::Abort]);
+    assert!(checked.inputs.extensions.slows_whole_response(0));
+
+    assert!(check("Scenario(allow: [Abrot])").unwrap_err().to_string().contains("Abrot"));
 }

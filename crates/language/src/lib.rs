@@ -10,7 +10,7 @@
 //!
 //! This whole package is the library's boundary. gameday itself uses the internal types of `gameday-spec`, and each
 //! function here converts its arguments to them. A conversion copies the scenario. If that has
-//! extensions, it passes through its text, in which a percentage has twelve significant digits.
+//! extensions, it passes through its text, in which a percentage has ten decimal places.
 //!
 //! # Example
 //!
@@ -35,6 +35,7 @@ pub mod extensions;
 pub mod inputs;
 pub mod layout;
 mod loaded;
+mod partial_source;
 pub mod schema;
 mod template;
 pub mod validate;
@@ -76,7 +77,7 @@ pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
 }
 
 /// Reads the data files of a scenario that was parsed from `source`, and validates it. Its [`extensions`] are read from
-/// `source`.
+/// `source`, which may leave out the other fields.
 ///
 /// # Errors
 ///
@@ -88,7 +89,8 @@ pub fn check(scenario: Scenario, source: &Source, files: DataFiles<'_>) -> Resul
     let mut extensions = Extensions::default();
     if has_fields {
         let composed = source.clone().composed(&files.path(""), outages::OUTAGES)?;
-        let written = gameday_spec::schema::Scenario::from_source(&composed)?;
+        let written = gameday_spec::schema::Scenario::from_source(&composed)
+            .or_else(|error| partial_source::completed(&composed, &scenario.to_internal()).ok_or(error))?;
         (_, extensions) = Extensions::split(&written).map_err(|error| loaded::new_variant(&error, source.name()))?;
     }
 

@@ -45,7 +45,8 @@ impl Released for Loaded {
     }
 
     fn from_internal(internal: &gameday_spec::Loaded) -> Result<Loaded, NewVariant> {
-        let (scenario, extensions) = Extensions::split(&internal.scenario)?;
+        let (scenario, mut extensions) = Extensions::split(&internal.scenario)?;
+        extensions.add_stated_defaults(&internal.scenario, &internal.text);
         let inputs = Inputs::from_parts(internal.inputs.clone(), extensions);
         Ok(Loaded { scenario, inputs, text: internal.text.clone(), guesses: internal.guesses.clone() })
     }

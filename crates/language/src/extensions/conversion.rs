@@ -11,11 +11,13 @@ use gameday_syntax::outline::{Body, Kind, Node};
 use gameday_syntax::path::{Path, Segment};
 
 use super::{Extensions, Place, Value};
-use crate::schema::Scenario;
-use crate::text::{Outline, Source};
+use crate::schema::{Pod, Scenario};
+use crate::text::{self, Outline, Source};
 
 /// The settings that only affect the verdict or an import.
 const OPTIONAL: [&str; 4] = ["allow", "unknowns", "not_modelled", "role"];
+/// The field of a version that holds its pod template.
+const VERSION_POD: &str = "pod";
 
 impl Extensions {
     /// Returns the released form of `whole`, and the values that it lacks.
@@ -25,12 +27,26 @@ impl Extensions {
         let mut extensions = Extensions::default();
 
         if bare != *whole {
-            let texts = [whole.written(), bare.written()];
-            let [whole, bare] = texts.each_ref().map(|text| Outline::parse(text).expect("what is written can be read"));
-            let mut comparison = Comparison { texts: &texts, path: Path::default(), found: &mut extensions };
-            comparison.collect(&whole.root, &bare.root);
+            extensions.add_differences(Path::default(), &[whole.written(), bare.written()]);
+        }
+
+        // The pod template of a version is a value that can have newer settings of its own.
+        for (index, release) in whole.releases.iter().enumerate() {
+            let Some(pod) = &release.version.pod else { continue };
+            let bare_pod = text::write("", &Pod::from_internal(pod)?.to_internal());
+            let place = Place { owner: format!("releases[{index}].version"), field: VERSION_POD.to_owned() };
+
+            let path = Path::parse(&place.path()).expect("the path is well formed");
+            extensions.add_differences(path, &[text::write("", pod), bare_pod.clone()]);
+            extensions.values.entry(place).and_modify(|value| value.text = bare_pod);
         }
         Ok((scenario, extensions))
+    }
+
+    /// Adds the fields in which two `texts` of the struct at `path` differ. The second is that of its released form.
+    fn add_differences(&mut self, path: Path, texts: &[String; 2]) {
+        let [whole, bare] = texts.each_ref().map(|text| Outline::parse(text).expect("what is written can be read"));
+        Comparison { texts, path, found: self }.collect(&whole.root, &bare.root);
     }
 
     /// The path of the first value that changes the simulation.
@@ -59,21 +75,24 @@ impl Extensions {
 
     /// Writes each value into its owner in the scenario `text`, if that has such an owner.
     pub(super) fn insert_into(&self, text: &str) -> String {
-        let outline = Outline::parse(text).expect("the text is that of a scenario");
-        let mut edits: Vec<(Range<usize>, String)> = Vec::new();
-        for (place, value) in &self.values {
-            edits.extend(edit(&outline, place, value));
-        }
-        edits.sort_by_key(|(range, _)| range.start);
-
-        let mut edited = String::new();
-        let mut done = 0;
-        for (range, replacement) in edits {
-            edited.extend([&text[done..range.start], &replacement]);
-            done = range.end;
-        }
-        edited + &text[done..]
+        // A pod template must be in place before the values that it owns.
+        let (pods, others): (Vec<_>, Vec<_>) = self.values.iter().partition(|(place, _)| place.field == VERSION_POD);
+        with_values(&with_values(text, &pods), &others)
     }
+}
+
+fn with_values(text: &str, values: &[(&Place, &Value)]) -> String {
+    let outline = Outline::parse(text).expect("the text is that of a scenario");
+    let mut edits = Vec::from_iter(values.iter().filter_map(|(place, value)| edit(&outline, place, value)));
+    edits.sort_by_key(|(range, _)| range.start);
+
+    let mut edited = String::new();
+    let mut done = 0;
+    for (range, replacement) in edits {
+        edited.extend([&text[done..range.start], &replacement]);
+        done = range.end;
+    }
+    edited + &text[done..]
 }
 
 /// The bytes to replace, and their replacement, that put `value` at `place`.

@@ -14,9 +14,10 @@
 //!
 //! Each value is stored under the path of its owner, such as `faults[1]`. A program that moves or copies part of a
 //! scenario must do the same to the values, with [`Extensions::remove`] or [`Extensions::copy`]. A value whose owner no
-//! longer exists is ignored. A setting that has its default has no value here.
+//! longer exists is ignored.
 
 mod conversion;
+mod stated_defaults;
 mod typed_values;
 
 use std::any::Any;

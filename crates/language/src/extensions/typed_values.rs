@@ -4,7 +4,6 @@ use std::any::{Any, TypeId};
 use std::panic::RefUnwindSafe;
 use std::sync::{Arc, OnceLock};
 
-use gameday_algorithms::released::Released;
 use indexmap::IndexMap;
 use models::chaos::{ReplaceNodes, TaintNodes};
 use models::schedule::Labels;
@@ -46,13 +45,8 @@ fn parse<T: Any>(text: &str) -> Option<Parsed> {
         };
     }
 
-    // The pod template of a version can hold newer settings of its own, which a `Pod` leaves out.
-    if TypeId::of::<T>() == TypeId::of::<Pod>() {
-        let whole: gameday_spec::schema::Pod = deserialize(&Source::new("", text)).ok()?;
-        return Some(Arc::new(Pod::from_internal(&whole).ok()?));
-    }
     try_types!(bool, u32, String, SimDuration, Labels, Vec<String>, Vec<u16>, Vec<Allowance>, Vec<RunningPod>);
     try_types!(IndexMap<String, Unknown>, IndexMap<String, Quota>, Option<ServiceRole>, PodOwner, Probes, Overhead);
-    try_types!(ReplaceNodes, TaintNodes, MetricSource, Vec<MetricSource>, Vec<gameday_spec::schema::GapEntry>);
+    try_types!(Pod, ReplaceNodes, TaintNodes, MetricSource, Vec<MetricSource>, Vec<gameday_spec::schema::GapEntry>);
     None
 }
