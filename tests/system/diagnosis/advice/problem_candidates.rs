@@ -22,6 +22,33 @@ fn advise_rejects_candidates_that_change_the_load_faults_or_checks() {
 }
 
 #[test]
+fn a_candidate_may_change_the_surge_of_an_upgrade_and_the_pods_of_a_release() {
+    let text = r#"Scenario(
+        name: "upgrade", duration: "1min",
+        nodes: { "workers": (count: 3, cpu: "8", memory: "32GiB") },
+        services: { "web": (replicas: 2, pod: (cpu: "1"), endpoints: { "get": [Work("5ms")] }) },
+        workloads: { "users": (to: "web/get", rate: "10/s") },
+        faults: [(what: Drain(replace: (surge: 1)), when: At("10s"))],
+        releases: [(service: "web", when: At("5s"), version: (name: "v2", error_rate: "50%"))],
+    )"#;
+    let changes = [
+        "faults[0].what.replace.surge=2",
+        r#"releases[0].version.pod=(cpu: "2")"#,
+        r#"releases[0].version.probes=(readiness: (period: "2s"))"#,
+        "releases[0].version.error_rate=1%",
+    ];
+    let arguments = Vec::from_iter(changes.iter().flat_map(|change| ["--vary", change]));
+
+    let advice = Subject::new("choices", text).json(30, &arguments);
+
+    assert_eq!(reasons(&advice, "version.error_rate"), ["changes_test"]);
+    let rejected = advice["rejected"].to_string();
+    for choice in ["replace.surge", "version.pod", "version.probes"] {
+        assert!(!rejected.contains(choice), "{advice:#}");
+    }
+}
+
+#[test]
 fn invalid_and_oversized_candidates_are_reported() {
     let text = r#"Scenario(
         name: "failing", duration: "10s",
