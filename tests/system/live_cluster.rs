@@ -104,6 +104,28 @@ fn a_version_with_larger_requests_is_blocked_by_the_nodes() {
 }
 
 #[test]
+fn a_release_is_inconclusive_if_its_pods_lack_a_resource_that_a_quota_counts() {
+    let scratch = scratch();
+    let quota = |limit: &str| format!(r#"quotas={{ "team": (services: ["web"], {limit}) }}"#);
+    for (limit, resource) in [
+        (r#"cpu_limit: "9""#, "CPU limit"),
+        (r#"memory: "9GiB""#, "memory request"),
+        (r#"memory_limit: "9GiB""#, "memory limit"),
+    ] {
+        let output = run(&scratch, 99, &[RELEASE, &quota(limit)]);
+        assert!(output.contains(&format!("a container of web has no {resource}")), "{output}");
+        // A quota does not affect pods that are already running.
+        run(&scratch, 0, &[&quota(limit)]);
+    }
+
+    let quota = quota(r#"cpu_limit: "9""#);
+    let limited = r#"services.web.pod.cpu_limit="1""#;
+    let unlimited_version = r#"releases[0].version.pod=(cpu: "1")"#;
+    run(&scratch, 0, &[RELEASE, &quota, limited]);
+    assert!(run(&scratch, 99, &[RELEASE, &quota, limited, unlimited_version]).contains("has no CPU limit"));
+}
+
+#[test]
 fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
     if crate::support::skip_long("commands") {
         return;
