@@ -78,7 +78,11 @@ fn a_taint_evicts_pods_despite_their_budget_unless_they_tolerate_it() {
     for (stays_for, is_evicted) in [("1h", false), ("6min", true)] {
         let toleration =
             format!(r#"services.web.pod.tolerations=[(key: "repair", effect: NoExecute, stays_for: "{stays_for}")]"#);
-        assert_eq!(run(&scratch, 0, &[&taint, &toleration]).contains("1 of 1 pod replaced"), is_evicted);
+        let output = run(&scratch, if is_evicted { 0 } else { 99 }, &[&taint, &toleration]);
+        assert_eq!(output.contains("1 of 1 pod replaced"), is_evicted);
+        assert_eq!(output.contains("the run ends before a taint evicts 1 of the pods"), !is_evicted, "{output}");
+
+        assert!(!run(&scratch, 0, &[&taint, &toleration, "faults[0].lasts=1min"]).contains("pod replaced"));
     }
 }
 

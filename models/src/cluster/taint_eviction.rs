@@ -33,6 +33,23 @@ impl World {
         self.cluster.replica_sets[id].tolerations = tolerations;
     }
 
+    /// The number of pods that a fault's taint will evict when their tolerations run out.
+    #[doc(hidden)]
+    pub fn pods_to_evict(&self) -> usize {
+        let cluster = &self.cluster;
+        let is_evicting = |added: &AddedTaint, pod: PodId| {
+            let is_timed = cluster.toleration(pod, &added.taint).is_some_and(|(_, time)| time.is_some());
+            added.by.is_some() && added.taint.effect == Effect::NoExecute && is_timed
+        };
+
+        let mut count = 0;
+        for node in cluster.nodes.iter().filter(|node| !node.removed) {
+            let active = node.pods.iter().filter(|pod| cluster[**pod].is_active());
+            count += active.filter(|pod| node.taints.iter().any(|added| is_evicting(added, **pod))).count();
+        }
+        count
+    }
+
     /// Replaces the taint that `by` has given a node.
     pub(crate) fn set_taint(
         &mut self,

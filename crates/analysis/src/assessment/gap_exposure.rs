@@ -48,6 +48,11 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
         let problem = Problem::new(Code::Unmeasured, "duration", message).help("lengthen the run, or raise `surge`");
         found.push(ExposedGap::new(ConditionKind::Gap, problem));
     }
+    if cluster.pods_to_evict > 0 {
+        let message = format!("the run ends before a taint evicts {} of the pods", cluster.pods_to_evict);
+        let help = "lengthen the run beyond their `stays_for`, or give the fault a `lasts`";
+        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
+    }
     found.extend(super::cluster_losses::find(layout, replication));
     found.extend(super::idealised_recoveries::find(layout, replication));
     let gaps = validate::gaps(scenario).into_iter();

@@ -78,6 +78,8 @@ pub struct ClusterMeter {
     pub placement: Placement,
     /// The number of nodes that a rolling replacement had not finished at the end of the run.
     pub nodes_to_replace: usize,
+    /// The number of pods that a fault's taint had yet to evict at the end of the run.
+    pub pods_to_evict: usize,
     /// The periods in which pods of StatefulSets could not run.
     pub stalls: Vec<Stall>,
     /// The pipeline pushes that fixed an earlier push.
@@ -302,6 +304,7 @@ impl ClusterMeter {
         self.node_names = world.node_names().map(|(id, name)| (id, name.to_owned())).collect();
         self.placement = world.placement();
         self.nodes_to_replace = world.nodes_to_replace();
+        self.pods_to_evict = world.pods_to_evict();
     }
 
     /// The name of a node in results.
