@@ -234,7 +234,9 @@ fn a_store_commits_each_write_once_and_stays_consistent_under_faults() {
         (what: Crash(), when: Every(interval: "11min")),
         (name: "disk", what: LoseMembers(disk: Empty), target: (component: "it"), when: Every(interval: "13min")),
     ], actions: [(do: Replace, target: (component: "it"), when: On(fact: Begins("disk"), times: 100))]"#;
-    for store in ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"] {
+    for store in
+        crate::support::sampled("scenarios", ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"])
+    {
         let results = run(&format!("Store({store}, check: true, timeout: \"20s\")"), 3, "20/s", steps, faults);
         let metric = |name| value(&results, "component", "it", name);
         assert_eq!((metric("violations"), metric("stale")), (0.0, 0.0), "{store}");

@@ -137,6 +137,10 @@ fn weak_evidence_of_a_mutex_leaves_the_scenario_unvalidated() {
 
 #[test]
 fn calibration_preserves_1000_queries_per_request() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let recording = traces(1, 6, |trace, start| {
         let end = (0..1_000).fold(start, |at, _| trace.query("db", at, 0.5));
         trace.root(start, end);

@@ -59,6 +59,10 @@ fn a_log_of_the_traced_requests_adds_no_traffic() {
 
 #[test]
 fn a_second_calibration_keeps_the_stores() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     let recording = pages(true);
     let first = calibrate(&site(), &[&recording]);
     let second = calibrate(first.text(), &[&recording]);

@@ -94,6 +94,10 @@ fn a_sample_that_favours_errors_or_slow_requests_is_reported() {
 
 #[test]
 fn request_rate_is_correct_when_a_recording_exceeds_the_span_limit() {
+    if crate::support::skip_long("recordings") {
+        return;
+    }
+
     // 6,000 traces of 100 spans, at 10 per second.
     let mut recording = String::new();
     for trace in 1..=6_000_u64 {

@@ -16,6 +16,10 @@ fn first_page(name: &str, more: &[&str]) -> Option<(String, f64)> {
 
 #[test]
 fn an_error_ratio_alert_misses_requests_that_never_arrive() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let first_page = |more: &[&str]| first_page("alerts-that-sleep", more);
     assert_eq!(first_page(&[]), None);
     assert_eq!(first_page(&["faults[0].what=DnsFailure()"]), None);
@@ -26,6 +30,10 @@ fn an_error_ratio_alert_misses_requests_that_never_arrive() {
 
 #[test]
 fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let page_delays = |more: &[&str]| {
         let incidents = support::run("burn-rates", more).troubles;
         let after = |incident: &sim_core::results::DegradedPeriod| match &incident.notice {

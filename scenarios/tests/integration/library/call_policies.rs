@@ -92,6 +92,10 @@ fn load_shedding_and_priorities_raise_goodput_in_an_overload() {
 
 #[test]
 fn hedging_hides_a_slow_server() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let p99 = |more: &[&str]| value(&support::run("tail-hedging", more), "readers", "latency.p99");
     assert_between(p99(&[]), 30.0, 37.0);
     assert_between(p99(&["services.pages.endpoints.show[0].policies=[]"]), 880.0, 960.0);

@@ -13,6 +13,10 @@ use crate::support;
 
 #[test]
 fn an_exhausted_pool_blocks_unrelated_requests() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let served = |more: &[&str]| {
         let results = support::run("pool-exhaustion", more);
         for incident in &results.troubles {
@@ -83,6 +87,10 @@ fn a_new_server_gets_no_requests_until_pooled_connections_expire() {
 /// afterwards.
 #[test]
 fn pools_servers_and_balancers_track_the_same_open_connections_during_faults_and_releases() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let disruptions = r#"faults: [
         (what: Crash, target: (service: "database", count: 1), when: At("1min")),
         (what: Crash, target: (service: "shop", count: 1), when: At("2min")),

@@ -62,6 +62,10 @@ fn the_cluster_recovers_from_four_faults_without_failed_requests() {
 
 #[test]
 fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let run = |experiment: &str| support::run("tight-liveness", &[experiment]);
     for seed in ["seed=1", "seed=2", "seed=3"] {
         let results = run(seed);

@@ -26,6 +26,10 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
 fn an_ab_test_keeps_a_low_false_positive_rate_when_queueing_correlates_latencies() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. For comparison,
     // a significance test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
     let found = support::run(

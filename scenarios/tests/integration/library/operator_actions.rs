@@ -21,6 +21,10 @@ fn run_with_action(action: &str, more: &str) -> Results {
 
 #[test]
 fn a_slower_operator_response_fails_more_requests() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let results = run(&[]);
     assert_between(failed(&results), 19.0, 23.0);
     let ready = points(&results, "replicas", "shop", "ready");

@@ -129,6 +129,10 @@ fn first_replication_shows_the_retry_storm_that_the_scenario_describes() {
 
 #[test]
 fn fan_out_amplifies_tail_latency() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let results = support::run("fan-out", &[]);
     let slow = |workload: &str| {
         let found = results.distributions.iter().find(|found| found.kind == "workload" && found.subject == workload);

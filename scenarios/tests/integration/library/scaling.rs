@@ -7,6 +7,10 @@ use crate::support;
 
 #[test]
 fn cpu_usage_during_start_up_misleads_the_autoscaler() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+
     let run = |experiment: &str| support::run("slow-start-hpa", &[experiment]);
     let desired = |results: &Results| points(results, "replicas", "shop", "desired");
     let results = run("seed=1");
