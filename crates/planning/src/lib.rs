@@ -18,7 +18,7 @@
 //!
 //! use planning::{Question, Runner};
 //!
-//! let mut question = Question::read("hello", &[]).unwrap();
+//! let mut question = Question::read("hello", &["duration=3min".to_owned()]).unwrap();
 //! question.replications = Some(2);
 //! let capacity = question.answer(&Runner::new(&(), &(), &AtomicBool::new(false))).unwrap();
 //! assert!(capacity.max_rate.is_some());

@@ -73,7 +73,7 @@ impl Case {
 }
 
 /// Returns the seeds listed in `GAMEDAY_SEEDS`, or else the subset of `default` that this test run samples.
-pub fn seeds(default: std::ops::Range<u64>) -> Vec<u64> {
+pub fn seeds(default: impl IntoIterator<Item = u64>) -> Vec<u64> {
     let Ok(list) = std::env::var("GAMEDAY_SEEDS") else { return crate::sampled("swarm", default) };
     let number = |text: &str| text.parse::<u64>().expect("GAMEDAY_SEEDS is a list such as 3,7,100..200");
     let range = |item: &str| match item.split_once("..") {

@@ -94,6 +94,7 @@ fn fault(seed: u64) -> Option<String> {
 
 #[test]
 fn the_first_recommendation_is_safe_and_restores_the_slo() {
-    let faults: Vec<String> = seeds(0..30).into_iter().filter_map(fault).collect();
+    // Every test run includes the first seed, and the system of seed 8 is a small one.
+    let faults: Vec<String> = seeds((8..30).chain(0..8)).into_iter().filter_map(fault).collect();
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
