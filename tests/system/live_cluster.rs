@@ -87,6 +87,19 @@ fn a_taint_evicts_pods_despite_their_budget_unless_they_tolerate_it() {
 }
 
 #[test]
+fn a_run_is_inconclusive_until_the_pods_that_a_taint_evicts_have_stopped() {
+    let scratch = scratch();
+    let late = r#"faults=[(what: Drain(taint: (key: "repair", effect: NoExecute)), when: At("598s"))]"#;
+    let of_pool = r#"nodes.workers.taints=[(key: "repair", effect: NoExecute)]"#;
+    let toleration = r#"services.web.pod.tolerations=[(key: "repair", effect: NoExecute, stays_for: "11min")]"#;
+
+    for overrides in [&[late][..], &[of_pool, toleration]] {
+        let output = run(&scratch, 99, overrides);
+        assert!(output.contains("the run ends before a taint evicts 3 of the pods"), "{output}");
+    }
+}
+
+#[test]
 fn an_upgrade_replaces_all_nodes_unless_a_budget_blocks_it() {
     let scratch = scratch();
     let upgrade = r#"faults=[(what: Drain(replace: (surge: 1)), when: At("10s"))]"#;

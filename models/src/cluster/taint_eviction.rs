@@ -33,19 +33,23 @@ impl World {
         self.cluster.replica_sets[id].tolerations = tolerations;
     }
 
-    /// The number of pods that a fault's taint will evict when their tolerations run out.
+    /// The number of pods that a taint will evict, or that it has evicted and that are still terminating.
+    ///
+    /// A pod that is newer than the taint does not count, because a replacement can return to the node for ever.
     #[doc(hidden)]
     pub fn pods_to_evict(&self) -> usize {
         let cluster = &self.cluster;
-        let is_evicting = |added: &AddedTaint, pod: PodId| {
-            let is_timed = cluster.toleration(pod, &added.taint).is_some_and(|(_, time)| time.is_some());
-            added.by.is_some() && added.taint.effect == Effect::NoExecute && is_timed
-        };
 
         let mut count = 0;
-        for node in cluster.nodes.iter().filter(|node| !node.removed) {
-            let active = node.pods.iter().filter(|pod| cluster[**pod].is_active());
-            count += active.filter(|pod| node.taints.iter().any(|added| is_evicting(added, **pod))).count();
+        for (id, node) in cluster.nodes.entries().filter(|(_, node)| node.alive && !node.removed) {
+            for &pod in &node.pods {
+                let is_present = cluster[pod].is_active() || cluster[pod].deleting.is_some();
+                let must_leave = cluster.taints_of(id).any(|(taint, since)| {
+                    let is_tolerated = matches!(cluster.toleration(pod, taint), Some((_, None)));
+                    taint.effect == Effect::NoExecute && !is_tolerated && cluster[pod].created <= since
+                });
+                count += usize::from(is_present && must_leave);
+            }
         }
         count
     }

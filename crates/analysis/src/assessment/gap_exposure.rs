@@ -50,7 +50,7 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     }
     if cluster.pods_to_evict > 0 {
         let message = format!("the run ends before a taint evicts {} of the pods", cluster.pods_to_evict);
-        let help = "lengthen the run beyond their `stays_for`, or give the fault a `lasts`";
+        let help = "lengthen the run until those pods have stopped, or until the taint is removed";
         found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
     }
     found.extend(super::cluster_losses::find(layout, replication));

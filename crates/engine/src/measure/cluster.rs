@@ -78,7 +78,7 @@ pub struct ClusterMeter {
     pub placement: Placement,
     /// The number of nodes that a rolling replacement had not finished at the end of the run.
     pub nodes_to_replace: usize,
-    /// The number of pods that a fault's taint had yet to evict at the end of the run.
+    /// The number of pods that a taint had yet to evict at the end of the run.
     pub pods_to_evict: usize,
     /// The periods in which pods of StatefulSets could not run.
     pub stalls: Vec<Stall>,
