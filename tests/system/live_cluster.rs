@@ -121,7 +121,7 @@ fn a_version_with_larger_requests_is_blocked_by_the_nodes() {
 }
 
 #[test]
-fn a_release_is_inconclusive_if_its_pods_lack_a_resource_that_a_quota_counts() {
+fn a_run_is_inconclusive_if_new_pods_lack_a_resource_that_a_quota_counts() {
     let scratch = scratch();
     let quota = |limit: &str| format!(r#"quotas={{ "team": (services: ["web"], {limit}) }}"#);
     for (limit, resource) in [
@@ -130,7 +130,7 @@ fn a_release_is_inconclusive_if_its_pods_lack_a_resource_that_a_quota_counts() {
         (r#"memory_limit: "9GiB""#, "memory limit"),
     ] {
         let output = run(&scratch, 99, &[RELEASE, &quota(limit)]);
-        assert!(output.contains(&format!("a container of web has no {resource}")), "{output}");
+        assert!(output.contains(&format!("a container of web v2 has no {resource}")), "{output}");
         // A quota does not affect pods that are already running.
         run(&scratch, 0, &[&quota(limit)]);
     }
@@ -140,6 +140,13 @@ fn a_release_is_inconclusive_if_its_pods_lack_a_resource_that_a_quota_counts() {
     let unlimited_version = r#"releases[0].version.pod=(cpu: "1")"#;
     run(&scratch, 0, &[RELEASE, &quota, limited]);
     assert!(run(&scratch, 99, &[RELEASE, &quota, limited, unlimited_version]).contains("has no CPU limit"));
+
+    let limited_version = r#"releases[0].version.pod=(cpu: "1", cpu_limit: "1", termination: (pre_stop: "5s"))"#;
+    let slow = r#"faults=[(what: Slow(2.0), target: (service: "web"), when: At("10s"), lasts: "5s")]"#;
+    let scale = r#"actions=[(do: Scale(service: "web", to: 4), when: At("10s"))]"#;
+    run(&scratch, 0, &[RELEASE, &quota, limited_version]);
+    run(&scratch, 0, &[slow, &quota]);
+    assert!(run(&scratch, 99, &[scale, &quota]).contains("web has no CPU limit"));
 }
 
 #[test]

@@ -21,6 +21,8 @@ pub(super) struct Quota {
     hard: QuotaAmounts,
     /// The replica sets that it covers, each with what one of its pods uses.
     sets: Vec<(ReplicaSetId, QuotaAmounts)>,
+    /// The replica sets of which it has admitted a new pod.
+    admitted: Vec<ReplicaSetId>,
 }
 
 /// The pods of a replica set that a quota has refused.
@@ -36,7 +38,13 @@ impl World {
     /// Adds a quota for `sets`, each with what one of its pods uses. Call this before the world starts.
     #[doc(hidden)]
     pub fn add_quota(&mut self, hard: QuotaAmounts, sets: Vec<(ReplicaSetId, QuotaAmounts)>) {
-        self.cluster.quotas.push(Quota { hard, sets });
+        self.cluster.quotas.push(Quota { hard, sets, admitted: Vec::new() });
+    }
+
+    /// For each quota, the replica sets of which it has admitted a pod. The initial pods do not count.
+    #[doc(hidden)]
+    pub fn admitted_by_quota(&self) -> Vec<Vec<ReplicaSetId>> {
+        self.cluster.quotas.iter().map(|quota| quota.admitted.clone()).collect()
     }
 
     /// Handles the timer of a replica set whose pods were refused.
@@ -63,17 +71,29 @@ impl Cluster {
             let counts = |pod: &&PodId| self[**pod].deleting.is_none_or(|since| now <= since + grace);
             self[set].pods.iter().filter(counts).count() as u64
         };
-        self.quotas.iter().any(|Quota { hard, sets }| {
+        self.quotas.iter().any(|Quota { hard, sets, .. }| {
             let Some((_, own)) = sets.iter().find(|(set, _)| *set == id) else { return false };
             let used = |at: usize| sets.iter().map(move |(set, each)| count(*set).saturating_mul(each[at]));
             (0..hard.len()).any(|at| own[at] > 0 && used(at).fold(own[at], u64::saturating_add) > hard[at])
         })
     }
 
+    fn record_admission(&mut self, id: ReplicaSetId) {
+        for quota in &mut self.quotas {
+            if !quota.admitted.contains(&id) && quota.sets.iter().any(|(set, _)| *set == id) {
+                quota.admitted.push(id);
+            }
+        }
+    }
+
     /// Puts off the creation of a pod that exceeds a quota. Returns whether it did.
     pub(super) fn refuses_pod(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) -> bool {
         let is_wanted = self.stateful_set(id).is_some() || self[id].staying() < self[id].desired;
         let is_refused = is_wanted && self.exceeds_quota(cx.now, id);
+        if is_wanted && !is_refused {
+            self.record_admission(id);
+        }
+
         let refused = &mut self.replica_sets[id].refused;
         if is_refused {
             refused.pods += 1;

@@ -55,6 +55,7 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     }
     found.extend(super::cluster_losses::find(layout, replication));
     found.extend(super::idealised_recoveries::find(layout, replication));
+    found.extend(super::quota_admission::find(layout, replication));
     let gaps = validate::gaps(scenario).into_iter();
     let gaps = gaps.filter(|gap| gap.is_scheduled || occurred(layout, replication, gap));
     found.extend(

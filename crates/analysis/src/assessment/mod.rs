@@ -18,6 +18,7 @@ mod hidden_outages;
 mod idealised_recoveries;
 mod incident_endings;
 mod pile_up;
+mod quota_admission;
 mod restart_loops;
 mod unfinished_releases;
 mod unknown_ranges;

@@ -3,7 +3,7 @@
 use models::spec::Component;
 
 use super::gaps::KnownGap;
-use crate::schema::{Exposure, Fault, Quota, Scenario, Service, Step, walk};
+use crate::schema::{Exposure, Fault, Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
 
 pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
@@ -14,7 +14,6 @@ pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
         gaps.extend(slow_metric_source(scenario, index, fault));
     }
     gaps.extend(locking_migrations(scenario));
-    gaps.extend(pods_outside_quotas(scenario));
     gaps
 }
 
@@ -69,55 +68,6 @@ fn slow_metric_source(scenario: &Scenario, index: usize, fault: &Fault) -> Optio
         format!("the autoscaler of {scaled} does not notice that {source} is slow, but its queries can time out");
     let help = "use `Pause` to test queries that time out";
     Some(gap(format!("faults[{index}].what"), message, help, source, Exposure::Fault))
-}
-
-/// A simulated quota admits a pod that lacks a request or limit that it counts. Kubernetes refuses that pod, unless a
-/// LimitRange gives it a default. Source: `Constraints` in `pkg/quota/v1/evaluator/core/pods.go`.
-fn pods_outside_quotas(scenario: &Scenario) -> Vec<KnownGap> {
-    let mut gaps = Vec::new();
-    for (name, service) in &scenario.services {
-        let releases = scenario.releases.iter().filter(|release| release.service == *name);
-        let quotas =
-            scenario.quotas.iter().filter(|(_, quota)| quota.services.is_empty() || quota.services.contains(name));
-
-        for (quota_name, quota) in quotas {
-            let mut versions = releases.clone().map(|release| scenario.service_at(name, &release.version.name));
-            let unset =
-                unset_resource(quota, service).or_else(|| versions.find_map(|version| unset_resource(quota, &version)));
-            let Some(resource) = unset else { continue };
-
-            let message =
-                format!("a container of {name} has no {resource}, so the quota {quota_name} would refuse its new pods");
-            let problem = Problem::new(Code::Unmeasured, format!("services.{}.pod", key(name)), message)
-                .help(format!("set the {resource}, or leave {name} out of the quota's `services`"));
-            gaps.push(KnownGap::new(problem, Some(name), &[Exposure::Fault, Exposure::Release, Exposure::Scaling]));
-        }
-    }
-    gaps
-}
-
-/// The first resource that `quota` counts, and that a container of `service` does not set.
-fn unset_resource(quota: &Quota, service: &Service) -> Option<&'static str> {
-    let pod = service.filled_pod();
-    let main = (pod.cpu, pod.cpu_limit, pod.memory, service.memory.map(|memory| memory.limit));
-    let others = pod
-        .containers
-        .iter()
-        .map(|container| (container.cpu, container.cpu_limit, container.memory, container.memory_limit));
-
-    // A request defaults to its limit.
-    for (cpu, cpu_limit, memory, memory_limit) in others.chain([main]) {
-        if quota.cpu.is_some() && cpu.or(cpu_limit).is_none() {
-            return Some("CPU request");
-        } else if quota.cpu_limit.is_some() && cpu_limit.is_none() {
-            return Some("CPU limit");
-        } else if quota.memory.is_some() && memory.or(memory_limit).is_none() {
-            return Some("memory request");
-        } else if quota.memory_limit.is_some() && memory_limit.is_none() {
-            return Some("memory limit");
-        }
-    }
-    None
 }
 
 /// A transaction holds up a migration only from its first query, but a `Sleep` before that may stand for a long query.
