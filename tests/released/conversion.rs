@@ -186,3 +186,28 @@ fn check_reads_the_newer_settings_of_a_text_without_the_other_fields() {
 
     assert!(check("Scenario(allow: [Abrot])").unwrap_err().to_string().contains("Abrot"));
 }
+
+#[test]
+fn each_setting_that_is_written_with_its_default_has_a_value() {
+    let source = shop(&[
+        "duration=2min",
+        "allow=[]",
+        "not_modelled=[]",
+        "quotas={}",
+        "unknowns={}",
+        r#"regions={"eu": (zone_names: [])}"#,
+        r#"nodes={"all": (count: 2, cpu: "8", memory: "8GiB", names: [], cordoned: [], down: [])}"#,
+        "services.shop.autoscaler=Hpa(max: 2, sources: [])",
+        "services.shop.owner=Controller",
+        "services.shop.role=None",
+        r#"services.shop.pod=(
+            host_ports: [], preempts: true, apart: [(labels: {"app": "shop"}, on: Node, same_version: false)],
+            spread: [(over: Zone, min_domains: 1, honor_taints: false, honor_affinity: true, per_version: false)],
+        )"#,
+    ]);
+    let released = language::parse(&source, Path::new("")).unwrap();
+
+    let stated = released.inputs.extensions.differences(&Default::default());
+    assert_eq!(stated.len(), 18, "{stated:?}");
+    assert_eq!(released.written(), gameday_spec::parse(&source, Path::new("")).unwrap().scenario.written());
+}

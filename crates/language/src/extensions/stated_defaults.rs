@@ -4,7 +4,7 @@
 //! fault. Programs can rely on this only for the settings of commit `afe42d22`, so the lists here never grow.
 
 use gameday_spec::schema as internal;
-use gameday_syntax::outline::{Body, Kind, Node};
+use gameday_syntax::outline::{Body, Entry, Kind, Node};
 use gameday_syntax::path::{Path, Segment};
 
 use super::{Extensions, Place, Value};
@@ -49,15 +49,15 @@ impl Extensions {
         let written = whole.written();
         let written = Outline::parse(&written).expect("what is written can be read");
         for (owner, field) in stated {
-            if let Some(value) = value_of(&written, &owner, &field) {
-                self.values.entry(Place { owner: owner.to_string(), field }).or_insert(value);
+            if let Some(value) = value_of(&written, &owner, &field.name, &text[field.value.span.clone()]) {
+                self.values.entry(Place { owner: owner.to_string(), field: field.name }).or_insert(value);
             }
         }
     }
 }
 
-/// Adds the owner and the name of each listed setting below `node`. `pattern` is the node's `path` in the lists' form.
-fn find_settings(node: &Node, path: &mut Path, pattern: &str, found: &mut Vec<(Path, String)>) {
+/// Adds the owner and the entry of each listed setting below `node`. `pattern` is the node's `path` in the lists' form.
+fn find_settings(node: &Node, path: &mut Path, pattern: &str, found: &mut Vec<(Path, Entry)>) {
     let Kind::Group(group) = &node.kind else { return };
 
     let mut children = Vec::new();
@@ -66,7 +66,7 @@ fn find_settings(node: &Node, path: &mut Path, pattern: &str, found: &mut Vec<(P
             for field in fields {
                 let pattern = format!("{pattern}.{}", field.name);
                 if SETTINGS.contains(&pattern.as_str()) || POD_SETTINGS.iter().any(|end| pattern.ends_with(end)) {
-                    found.push((path.clone(), field.name.clone()));
+                    found.push((path.clone(), field.clone()));
                 }
                 children.push((Segment::Key(field.name.clone()), pattern, &field.value));
             }
@@ -92,12 +92,13 @@ fn find_settings(node: &Node, path: &mut Path, pattern: &str, found: &mut Vec<(P
     }
 }
 
-fn value_of(written: &Outline<'_>, owner: &Path, field: &str) -> Option<Value> {
+fn value_of(written: &Outline<'_>, owner: &Path, field: &str, stated: &str) -> Option<Value> {
     let (owner, []) = written.follow(&owner.0) else { return None };
     let Kind::Group(group) = &owner.node.kind else { return None };
-    let entry = owner.node.entries()?.iter().find(|entry| entry.name == field)?;
+    let entry = owner.node.entries()?.iter().find(|entry| entry.name == field);
 
-    let text = written.text[entry.value.span.clone()].to_owned();
+    // A few defaults, such as `role: None`, are not written.
+    let text = entry.map_or(stated, |entry| &written.text[entry.value.span.clone()]).to_owned();
     let owner_name = written.text[group.name.clone()].to_owned();
     Some(Value { text, owner_name, typed: Default::default() })
 }
