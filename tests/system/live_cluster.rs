@@ -87,16 +87,30 @@ fn a_taint_evicts_pods_despite_their_budget_unless_they_tolerate_it() {
 }
 
 #[test]
-fn a_run_is_inconclusive_until_the_pods_that_a_taint_evicts_have_stopped() {
+fn a_run_is_inconclusive_until_its_disrupted_pods_have_stopped() {
     let scratch = scratch();
-    let late = r#"faults=[(what: Drain(taint: (key: "repair", effect: NoExecute)), when: At("598s"))]"#;
+    for fault in ["Drain", r#"Drain(taint: (key: "repair", effect: NoExecute))"#, "DeletePods"] {
+        let late = format!(r#"faults=[(what: {fault}, target: (service: "web"), when: At("598s"))]"#);
+        let output = run(&scratch, 99, &[&late, "services.web.pod.startup=10s"]);
+        assert!(output.contains("of the evicted or deleted pods stop"), "{fault}: {output}");
+    }
+}
+
+#[test]
+fn a_run_is_inconclusive_if_a_taint_would_evict_pods_after_its_end() {
+    let scratch = scratch();
     let of_pool = r#"nodes.workers.taints=[(key: "repair", effect: NoExecute)]"#;
     let toleration = r#"services.web.pod.tolerations=[(key: "repair", effect: NoExecute, stays_for: "11min")]"#;
+    let output = run(&scratch, 99, &[of_pool, toleration]);
+    assert!(output.contains("the run ends before a taint evicts 3 of the pods"), "{output}");
 
-    for overrides in [&[late][..], &[of_pool, toleration]] {
-        let output = run(&scratch, 99, overrides);
-        assert!(output.contains("the run ends before a taint evicts 3 of the pods"), "{output}");
-    }
+    // The release replaces every pod with one that is newer than the taint.
+    let output = run(&scratch, 99, &[of_pool, toleration, RELEASE]);
+    assert!(output.contains("the run ends before a taint evicts 3 of the pods"), "{output}");
+
+    let taint = DRAIN.replace("Drain", r#"Drain(taint: (key: "repair", effect: NoExecute))"#);
+    run(&scratch, 0, &[&taint, toleration, "faults[0].lasts=630s"]);
+    run(&scratch, 99, &[&taint, toleration, "faults[0].lasts=12min"]);
 }
 
 #[test]

@@ -102,6 +102,11 @@ impl Chaos {
         self.active.iter().find(|injection| injection.id == id).map(|injection| injection.fault)
     }
 
+    /// How long an active injection lasts, if it has a time limit.
+    pub(crate) fn duration_of(&self, id: InjectionId) -> Option<SimDuration> {
+        self.faults[self.fault_of(id)?].lasts
+    }
+
     /// The target selector of a fault. `None` for faults such as `Deploy` and `Flush`, which name what they act on in
     /// their own settings.
     pub(crate) fn target_of(&self, id: FaultId) -> Option<&Target> {

@@ -45,6 +45,8 @@ pub(crate) struct PodRecord {
     pub(crate) ready_changed: Time,
     /// When the pod was deleted, if it is terminating.
     pub(crate) deleting: Option<Time>,
+    /// Whether a fault, a drain or an eviction deleted the pod, rather than its controller.
+    pub(super) is_disrupted: bool,
     /// Whether a command to delete the pod has been issued.
     pub(crate) marked: bool,
     /// The open incident that records the failure of this pod, or of the pod that it replaces. The incident ends when
@@ -96,6 +98,7 @@ impl Cluster {
             ready: false,
             ready_changed: now,
             deleting: None,
+            is_disrupted: false,
             marked: false,
             incident: None,
             failed_starts: Vec::new(),

@@ -98,6 +98,8 @@ pub(crate) struct ReplicaSet {
     pub(crate) reached_before: u64,
     /// The open incidents of deleted pods. When a replacement pod is created, it takes over one of these incidents.
     pub(crate) replacing: VecDeque<Incident>,
+    /// Whether a disrupted pod of this set has finished terminating.
+    pub(super) has_lost_pod: bool,
     /// The set's deployment, if its service has releases. `version` is the set's index in it.
     pub(crate) deployment: Option<DeploymentId>,
     pub(crate) version: u8,
@@ -144,6 +146,7 @@ impl World {
             keeps_busy_pods: false,
             reached_before: 0,
             replacing: VecDeque::new(),
+            has_lost_pod: false,
             deployment: None,
             version: 0,
             released: None,

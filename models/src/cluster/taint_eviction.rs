@@ -16,12 +16,12 @@ use crate::world::{Subsystem, World};
 /// The key of the `NoExecute` taint of a lost node.
 pub const UNREACHABLE_TAINT: &str = "node.kubernetes.io/unreachable";
 
-/// A taint that a node has got during the run.
+/// A taint of a node, with the time from which the node has it.
 #[derive(Clone, Debug)]
 pub(crate) struct AddedTaint {
     taint: Taint,
     since: Time,
-    /// The fault that added it. `None` for the kubelet.
+    /// The fault that added it. `None` for the kubelet or the pool.
     by: Option<InjectionId>,
 }
 
@@ -33,22 +33,24 @@ impl World {
         self.cluster.replica_sets[id].tolerations = tolerations;
     }
 
-    /// The number of pods that a taint will evict, or that it has evicted and that are still terminating.
+    /// The number of pods that a taint will evict.
     ///
-    /// A pod that is newer than the taint does not count, because a replacement can return to the node for ever.
+    /// A replacement can return to the node for ever. A pod that is newer than the taint therefore counts only until
+    /// the run has shown the loss of a pod of its replica set.
     #[doc(hidden)]
     pub fn pods_to_evict(&self) -> usize {
         let cluster = &self.cluster;
 
         let mut count = 0;
         for (id, node) in cluster.nodes.entries().filter(|(_, node)| node.alive && !node.removed) {
-            for &pod in &node.pods {
-                let is_present = cluster[pod].is_active() || cluster[pod].deleting.is_some();
-                let must_leave = cluster.taints_of(id).any(|(taint, since)| {
-                    let is_tolerated = matches!(cluster.toleration(pod, taint), Some((_, None)));
-                    taint.effect == Effect::NoExecute && !is_tolerated && cluster[pod].created <= since
+            for &pod in node.pods.iter().filter(|pod| cluster[**pod].is_active()) {
+                let must_leave = cluster.taints_of(id).any(|added| {
+                    let is_repeat = cluster[pod].created > added.since && cluster[cluster[pod].replica_set].has_lost_pod;
+                    let lasts = added.by.and_then(|injection| self.chaos.duration_of(injection));
+                    let is_in_time = |time: Time| lasts.is_none_or(|duration| time <= added.since + duration);
+                    !is_repeat && cluster.eviction_by(&added, pod).is_some_and(is_in_time)
                 });
-                count += usize::from(is_present && must_leave);
+                count += usize::from(must_leave);
             }
         }
         count
@@ -68,7 +70,7 @@ impl World {
         }
         node.taints.retain(|own| own.by != by);
         node.taints.extend(taint.map(|taint| AddedTaint { taint, since: cx.now, by }));
-        let all = Vec::from_iter(self.cluster.taints_of(id).map(|(taint, _)| taint.clone()));
+        let all = Vec::from_iter(self.cluster.taints_of(id).map(|added| added.taint));
         if let Some(scheduler) = &mut self.cluster.scheduler {
             scheduler.set_taints(cx.now, id, all);
         }
@@ -109,23 +111,32 @@ impl World {
 
 impl Cluster {
     /// The taints of a node's pool and its own, each with the time from which it has them.
-    fn taints_of(&self, id: NodeId) -> impl Iterator<Item = (&Taint, Time)> {
+    fn taints_of(&self, id: NodeId) -> impl Iterator<Item = AddedTaint> {
         let node = &self.nodes[id];
         let of_pool = node.pool.into_iter().flat_map(|pool| &self.pools[pool].node.taints);
-        of_pool.map(|taint| (taint, node.created)).chain(node.taints.iter().map(|own| (&own.taint, own.since)))
+        let of_pool = of_pool.map(|taint| AddedTaint { taint: taint.clone(), since: node.created, by: None });
+        of_pool.chain(node.taints.iter().cloned())
     }
 
     fn toleration(&self, pod: PodId, taint: &Taint) -> Option<&(Toleration, Option<SimDuration>)> {
         self[self[pod].replica_set].tolerations.iter().find(|(own, _)| own.tolerates(taint))
     }
 
+    /// When a taint evicts a pod, if it stays that long.
+    fn eviction_by(&self, added: &AddedTaint, pod: PodId) -> Option<Time> {
+        if added.taint.effect != Effect::NoExecute {
+            return None;
+        }
+
+        match self.toleration(pod, &added.taint) {
+            Some((_, stays_for)) => stays_for.map(|duration| added.since.max(self[pod].created) + duration),
+            None => Some(added.since),
+        }
+    }
+
     fn eviction_time(&self, pod: PodId, id: NodeId) -> Option<Time> {
         let from = |since: Time| since.max(self[pod].created);
-        let taints = self.taints_of(id).filter(|(taint, _)| taint.effect == Effect::NoExecute);
-        let ends = taints.filter_map(|(taint, since)| match self.toleration(pod, taint) {
-            Some((_, time)) => time.map(|time| from(since) + time),
-            None => Some(since),
-        });
+        let ends = self.taints_of(id).filter_map(|added| self.eviction_by(&added, pod));
         let lost = self[id].unreachable_since.and_then(|since| {
             Some(from(since) + self.toleration(pod, &Taint::new(UNREACHABLE_TAINT, Effect::NoExecute))?.1?)
         });

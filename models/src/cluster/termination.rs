@@ -18,6 +18,24 @@ use crate::service::Servers;
 use crate::world::World;
 
 impl World {
+    /// The number of disrupted pods that are still running, and whose loss the run has therefore not shown.
+    ///
+    /// A terminating pod gets requests as long as its service has no ready pod. Otherwise it counts only if it has no
+    /// replacement yet, and no earlier loss in its replica set has shown what follows.
+    #[doc(hidden)]
+    pub fn pods_to_stop(&self) -> usize {
+        let cluster = &self.cluster;
+
+        let mut count = 0;
+        for pod in cluster.pods.iter().filter(|pod| pod.is_disrupted && pod.containers.any_runs()) {
+            let replica_set = &cluster[pod.replica_set];
+            let is_up = pod.node.is_some_and(|node| cluster.nodes[node].alive);
+            let is_first_loss = !replica_set.has_lost_pod && replica_set.ready < cluster.wanted(pod.replica_set);
+            count += usize::from(is_up && (is_first_loss || cluster.ready(replica_set.service) == 0));
+        }
+        count
+    }
+
     /// Deletes a pod: it leaves its balancer and terminates gracefully. Returns false if it is already terminating.
     pub(crate) fn delete_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Option<Cause>) -> bool {
         let Some(record) = self.cluster.pods.get_mut(pod) else { return false };
@@ -29,6 +47,7 @@ impl World {
         let counts = record.is_active();
         let node = record.node;
         record.deleting = Some(cx.now);
+        record.is_disrupted = cause.is_some();
         let marked = std::mem::take(&mut record.marked);
         let affected = Affected::Pod(id, record.serial);
         let replica_set = &mut self.cluster.replica_sets[id];
@@ -290,6 +309,7 @@ impl World {
         let node = record.node;
         let replica_set = &mut self.cluster.replica_sets[id];
         replica_set.pods.retain(|&other| other != pod);
+        replica_set.has_lost_pod |= record.is_disrupted;
         if let Some(count) = place.and_then(|place| replica_set.in_zone(place.zone)) {
             *count -= 1;
         }

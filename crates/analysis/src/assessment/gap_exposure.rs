@@ -53,6 +53,11 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
         let help = "lengthen the run until those pods have stopped, or until the taint is removed";
         found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
     }
+    if cluster.pods_to_stop > 0 {
+        let message = format!("the run ends before {} of the evicted or deleted pods stop", cluster.pods_to_stop);
+        let help = "lengthen the run until those pods have stopped and been replaced";
+        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
+    }
     found.extend(super::cluster_losses::find(layout, replication));
     found.extend(super::idealised_recoveries::find(layout, replication));
     found.extend(super::quota_admission::find(layout, replication));

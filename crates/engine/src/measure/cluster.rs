@@ -80,6 +80,8 @@ pub struct ClusterMeter {
     pub nodes_to_replace: usize,
     /// The number of pods that a taint had yet to evict at the end of the run.
     pub pods_to_evict: usize,
+    /// The disrupted pods that are still running at the end.
+    pub pods_to_stop: usize,
     /// For each quota, the replica sets of which it admitted a new pod.
     pub admitted_by_quota: Vec<Vec<ReplicaSetId>>,
     /// The periods in which pods of StatefulSets could not run.
@@ -307,6 +309,7 @@ impl ClusterMeter {
         self.placement = world.placement();
         self.nodes_to_replace = world.nodes_to_replace();
         self.pods_to_evict = world.pods_to_evict();
+        self.pods_to_stop = world.pods_to_stop();
         self.admitted_by_quota = world.admitted_by_quota();
     }
 
