@@ -25,15 +25,15 @@ has() {
     command -v "$1" > /dev/null || { skip "$2: $1 is not installed"; return 1; }
 }
 
-# Succeeds if this run includes part $1 (0 or 1) of the slow tool checks, and otherwise says that it leaves out $2.
-in_tools_part() {
+# Succeeds if this run includes the part $1 of the second tier, and otherwise says that it leaves out $2.
+in_part() {
     case ,${GAMEDAY_FULL:-}, in
         *,all,* | *,tools,*) return 0 ;;
     esac
-    if [ -n "${GAMEDAY_SAMPLE:-}" ] && [ $((GAMEDAY_SAMPLE % 2)) = "$1" ]; then
+    if [ "${GAMEDAY_PART:-}" = "$1" ]; then
         return 0
     fi
-    printf '\n== not in the sample: %s; GAMEDAY_FULL=tools runs it\n' "$2"
+    printf '\n== not in the sample: %s; GAMEDAY_PART=%s runs it\n' "$2" "$1"
     return 1
 }
 
