@@ -84,6 +84,8 @@ pub mod root_cause;
 pub mod search;
 mod settings_error;
 pub mod sim;
+#[doc(hidden)]
+pub mod spreadsheet_numbers;
 pub mod stats;
 pub mod strategy;
 pub mod study;

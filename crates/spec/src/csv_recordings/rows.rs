@@ -7,8 +7,8 @@ use std::io::{Cursor, Read};
 use std::sync::Arc;
 
 use csv::{Reader, StringRecord};
+use sim_core::spreadsheet_numbers::{self, Decimal, NotNumber};
 
-use super::csv_cells::{self, Decimal, NotNumber};
 use super::{FileError, REQUESTS_MAX, open};
 use crate::data_files::DataFiles;
 
@@ -182,7 +182,7 @@ impl Rows {
         let cell = self.cell(index);
         let text = self.quote(self.cell(index));
         let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
-        match plain.map_or_else(|| csv_cells::number(cell, self.decimal), |number| Ok((number, ""))) {
+        match plain.map_or_else(|| spreadsheet_numbers::number(cell, self.decimal), |number| Ok((number, ""))) {
             Ok((number, _)) if number < 0.0 => Err(self.row_error(format!("the {what} {text} is negative"))),
             Ok(quantity) => Ok(quantity),
             Err(NotNumber::Text) => Err(self.not_a_number(index)),

@@ -70,10 +70,14 @@ impl LoadTest {
         let test = match Format::of(&String::from_utf8_lossy(start)).ok_or(EXPECTED)? {
             Format::K6Points => k6::points(&mut input),
             Format::K6Summary => k6::summary(&mut input),
-            Format::Table(delimiter) => tables::read(&mut input, delimiter),
+            Format::Table(layout) => tables::read(&mut input, layout),
         }?;
         let has_load = test.count() > 0.0 && test.seconds() > 0.0 && test.seconds().is_finite();
-        has_load.then_some(test).ok_or_else(|| "it has no HTTP requests".to_owned())
+        match test.broken {
+            _ if has_load => Ok(test),
+            0 => Err("it has no HTTP requests".to_owned()),
+            count => Err(format!("the time or a number cannot be read in {count} of its lines, which leaves no load")),
+        }
     }
 
     /// Whether a file that starts with these bytes has the results of a load test.
@@ -133,8 +137,7 @@ fn add(request: Option<Request>, requests: &mut Vec<Request>, broken: &mut u64) 
 enum Format {
     K6Points,
     K6Summary,
-    /// A CSV file with this delimiter.
-    Table(u8),
+    Table(tables::Layout),
 }
 
 impl Format {
@@ -147,10 +150,7 @@ impl Format {
             let is_summary = has(start, &["\"metrics\"", "\"http_req"]);
             return is_points.then_some(Format::K6Points).or(is_summary.then_some(Format::K6Summary));
         }
-        let is_table = tables::COLUMNS.iter().any(|columns| has(first, columns));
-        let delimiter =
-            [b',', b';', b'\t', b'|'].into_iter().max_by_key(|own| first.bytes().filter(|byte| byte == own).count());
-        delimiter.filter(|_| is_table).map(Format::Table)
+        tables::Layout::of(start).map(Format::Table)
     }
 }
 

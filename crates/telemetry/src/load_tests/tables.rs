@@ -3,6 +3,7 @@
 use std::io::BufRead;
 
 use csv::{ByteRecord, ReaderBuilder};
+use sim_core::spreadsheet_numbers::{self, Decimal};
 
 use super::{LoadTest, Request, add, k6};
 use crate::{Interval, time};
@@ -11,13 +12,49 @@ const K6: &[&str] = &["metric_name", "timestamp", "metric_value"];
 const JMETER: &[&str] = &["timeStamp", "elapsed", "success"];
 const LOCUST: &[&str] = &["Name", "Request Count", "Failure Count", "Requests/s"];
 /// The columns by which each kind of table is recognised.
-pub(super) const COLUMNS: [&[&str]; 3] = [K6, JMETER, LOCUST];
+const COLUMNS: [&[&str]; 3] = [K6, JMETER, LOCUST];
+/// The columns that show the decimal separator of a file.
+const FRACTIONAL: [&str; 4] = ["metric_value", "Requests/s", "Average Response Time", "Total Average Response Time"];
 /// The start of the message of a JMeter sample that only sums up other samples.
 const TRANSACTION: &str = "Number of samples in transaction";
 /// The name of Locust's row for all requests.
 const AGGREGATED: &str = "Aggregated";
 
+/// The most lines before the header, such as a title or Excel's `sep=,`.
+const TITLE_LINES_MAX: usize = 10;
+
+/// How a table is written.
+#[derive(Clone, Copy)]
+pub(super) struct Layout {
+    title_lines: usize,
+    delimiter: u8,
+    decimal: Decimal,
+}
+
+impl Layout {
+    /// The layout of a file that begins with `start`. `None` if it has no known header.
+    pub(super) fn of(start: &str) -> Option<Layout> {
+        let is_header = |line: &str| COLUMNS.iter().any(|names| names.iter().all(|name| line.contains(name)));
+        let mut lines = start.lines().take(TITLE_LINES_MAX + 1).enumerate();
+        let (title_lines, header) = lines.find(|(_, line)| is_header(line))?;
+        let occurrences = |delimiter: &u8| header.bytes().filter(|byte| byte == delimiter).count();
+        let delimiter = [b',', b';', b'\t', b'|'].into_iter().max_by_key(occurrences)?;
+
+        let table = String::from_iter(start.split_inclusive('\n').skip(title_lines));
+        let mut reader = ReaderBuilder::new().delimiter(delimiter).flexible(true).from_reader(table.as_bytes());
+        let names = reader.headers().ok()?.clone();
+        let shown = reader.records().flatten().find_map(|record| {
+            let mut numbers = names.iter().zip(&record).filter(|(name, _)| FRACTIONAL.contains(&name.trim()));
+            numbers.find_map(|(_, cell)| Decimal::shown_by(cell.trim()))
+        });
+
+        let usual = if delimiter == b',' { Decimal::Point } else { Decimal::Unknown };
+        Some(Layout { title_lines, delimiter, decimal: shown.unwrap_or(usual) })
+    }
+}
+
 struct Row<'a> {
+    decimal: Decimal,
     header: &'a [String],
     cells: &'a ByteRecord,
 }
@@ -28,7 +65,13 @@ impl<'a> Row<'a> {
     }
 
     fn number(&self, column: &str) -> Option<f64> {
-        self.text(column)?.parse().ok().filter(|number: &f64| number.is_finite() && *number >= 0.0)
+        let text = self.text(column)?;
+        let plain = text.parse().ok().filter(|_| self.decimal != Decimal::Comma);
+        let number = plain.or_else(|| match spreadsheet_numbers::number(text, self.decimal) {
+            Ok((number, "")) => Some(number),
+            _ => None,
+        });
+        number.filter(|number: &f64| number.is_finite() && *number >= 0.0)
     }
 }
 
@@ -40,7 +83,12 @@ struct Totals {
     quantiles: Vec<(f64, f64)>,
 }
 
-pub(super) fn read(input: &mut dyn BufRead, delimiter: u8) -> Result<LoadTest, String> {
+pub(super) fn read(input: &mut dyn BufRead, layout: Layout) -> Result<LoadTest, String> {
+    let Layout { title_lines, delimiter, decimal } = layout;
+    for _ in 0..title_lines {
+        input.skip_until(b'\n').map_err(|error| error.to_string())?;
+    }
+
     let mut reader = ReaderBuilder::new().delimiter(delimiter).flexible(true).from_reader(input);
     let header = reader.headers().map_err(|error| error.to_string())?;
     let header: Vec<String> = header.iter().map(|name| name.trim().to_owned()).collect();
@@ -50,7 +98,7 @@ pub(super) fn read(input: &mut dyn BufRead, delimiter: u8) -> Result<LoadTest, S
     let mut has_other_rows = false;
     let mut cells = ByteRecord::new();
     while reader.read_byte_record(&mut cells).map_err(|error| error.to_string())? {
-        let row = Row { header: &header, cells: &cells };
+        let row = Row { decimal, header: &header, cells: &cells };
         if cells.iter().all(|cell| cell.trim_ascii().is_empty()) {
             continue;
         } else if is_k6 && row.text("metric_name") == Some(k6::DURATION) {

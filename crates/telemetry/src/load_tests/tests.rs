@@ -81,3 +81,23 @@ fn other_files_and_tests_without_requests_are_errors() {
     assert_eq!(error("timeStamp,elapsed,success\n"), "it has no HTTP requests");
     assert_eq!(error("Name,Request Count,Failure Count,Requests/s\nAggregated,0,0,0\n"), "it has no HTTP requests");
 }
+
+#[test]
+fn a_table_that_a_spreadsheet_has_saved_gives_the_same_test() {
+    let read = |text: &str| LoadTest::read(&mut text.as_bytes()).unwrap();
+    let locust = "Name,Request Count,Failure Count,Requests/s\n";
+    let plain = read(&format!("{locust}Aggregated,1200,3,12.5\n"));
+    assert_eq!((plain.count(), plain.seconds()), (1200.0, 96.0));
+
+    for saved in [
+        format!("{locust}Aggregated,\"1,200\",3,12.5\n"),
+        format!("sep=,\n{locust}Aggregated,1200,3,\"12,5\"\n"),
+        format!("Load test 1.5\n\n{}Aggregated;1.200;3;12,5\n", locust.replace(',', ";")),
+    ] {
+        assert_eq!(read(&saved), plain, "{saved}");
+    }
+
+    let k6 =
+        "metric_name;timestamp;metric_value\nhttp_req_duration;1767607200;12.5\nhttp_req_duration;1767607201;1.250\n";
+    assert_eq!(read(&k6.replace('.', ",")), read(k6));
+}
