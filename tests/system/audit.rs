@@ -69,6 +69,22 @@ fn manifests_are_patched_in_place_with_their_comments() {
 }
 
 #[test]
+fn a_byte_order_mark_is_kept_and_another_encoding_is_named() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
+    let manifest = format!("\u{feff}{}{BUDGET}", web(3).replace(HOOK, ""));
+    let scratch = Scratch::repository(&[("web.yaml", &manifest)]);
+    assert_eq!(assert_patched(&scratch, ".", &["no-pre-stop"]), " M web.yaml\n");
+    assert!(scratch.read("web.yaml").starts_with('\u{feff}'));
+
+    let utf16 = Vec::from_iter(manifest.encode_utf16().flat_map(u16::to_le_bytes));
+    std::fs::write(scratch.0.join("web.yaml"), utf16).unwrap();
+    assert!(scratch.expect(99, "audit").contains("The encoding of the file is not UTF-8"));
+}
+
+#[test]
 fn each_finding_has_its_line_a_scenario_and_a_tested_remedy() {
     let scratch = Scratch::repository(&[("web.yaml", &weak("1").replace(" # Enough for the peak.", ""))]);
     let audit = scratch.json(99, "audit web.yaml");

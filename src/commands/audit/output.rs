@@ -92,6 +92,9 @@ fn entry(point: &WeakPoint, command: &Option<String>) -> Entry {
             .with(remedy.confirm.map(str::to_owned), None)
             .with_diff(hunks);
         let by_hand = match remedy.overrides.is_empty() {
+            true if remedy.has_other_encoding => {
+                "The encoding of the file is not UTF-8, so it cannot be patched.".to_owned()
+            }
             true => "No value or overlay of yours has this effect, so the diff is of the rendered text.".to_owned(),
             false => format!("Set {}.", remedy.overrides.join(" and ")),
         };

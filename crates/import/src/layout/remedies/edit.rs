@@ -32,6 +32,10 @@ pub(super) enum At {
 
 impl Edit {
     fn apply(&self, text: &str) -> Option<String> {
+        if let Some(rest) = text.strip_prefix('\u{feff}') {
+            return Some(format!("\u{feff}{}", self.apply(rest)?));
+        }
+
         let documents = yaml::documents("", text).ok()?;
         let find = |identity: &Identity| {
             documents.iter().enumerate().find_map(|(index, document)| {
@@ -56,9 +60,15 @@ impl Edit {
             // A diff must have the bytes of the file, so another encoding than UTF-8 cannot be patched.
             let bytes = if self.file.exists() { disk.bytes(&self.file).ok()? } else { Vec::new() };
             let text = disk.edited(&self.file).cloned().or(String::from_utf8(bytes).ok())?;
-            disk.edit(&self.file, self.apply(Some(&text).filter(|text| !text.starts_with('\u{feff}'))?)?);
+            disk.edit(&self.file, self.apply(text.trim_start_matches('\u{feff}'))?);
         }
         Some(())
+    }
+
+    /// Whether the file cannot be patched, because it is not in UTF-8.
+    pub(super) fn has_other_encoding(&self) -> bool {
+        let is_other = |bytes: Vec<u8>| bytes.contains(&0) || String::from_utf8(bytes).is_err();
+        !self.is_rendered && std::fs::read(&self.file).is_ok_and(is_other)
     }
 
     /// Makes the edit in `files`, if it is one of a rendered text.

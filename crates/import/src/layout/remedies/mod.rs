@@ -52,6 +52,8 @@ pub struct Remedied {
     /// The remedy alone, as a diff of the user's files or else of the rendered text. It has no context, and hides what
     /// could be a secret.
     pub diff: String,
+    /// Whether a file that could have been patched is not in UTF-8.
+    pub has_other_encoding: bool,
 }
 
 impl Target {
@@ -60,6 +62,9 @@ impl Target {
     pub fn remedied(&self, snapshot: &Snapshot, service: &str, remedy: Remedy) -> Option<Remedied> {
         let before = Objects::of(snapshot);
         let change = ObjectChange::of(remedy, service, snapshot, before)?;
+        let candidates = candidates::edits(&change, self, snapshot);
+        let has_other_encoding = candidates.iter().flatten().any(Edit::has_other_encoding);
+
         let attempt = |edits: Vec<Edit>| {
             let mut target = self.clone();
             edits.iter().try_for_each(|edit| edit.apply_to_copy(&mut target.request.disk))?;
@@ -68,9 +73,9 @@ impl Target {
             let patch = Patch::of(edits.iter().filter(|edit| !edit.is_rendered).cloned().collect());
             let diff =
                 if patch.is_empty() { edits[0].rendered_diff(snapshot)? } else { patch.redacted_diff(&self.root) };
-            Some(Remedied { target, snapshot: loaded, patch, diff })
+            Some(Remedied { target, snapshot: loaded, patch, diff, has_other_encoding })
         };
-        candidates::edits(&change, self, snapshot).into_iter().find_map(attempt)
+        candidates.into_iter().find_map(attempt)
     }
 }
 

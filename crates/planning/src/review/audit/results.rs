@@ -86,6 +86,9 @@ pub struct TestedRemedy {
     pub diff: String,
     /// Whether the diff is of the user's files. Otherwise it is of the rendered text.
     pub is_patch: bool,
+    /// Whether a file that could have been patched is not in UTF-8.
+    #[serde(skip)]
+    pub has_other_encoding: bool,
     /// The edits of configuration files.
     #[serde(skip)]
     pub patch: Patch,

@@ -146,7 +146,7 @@ impl Treatment<'_, '_> {
         let remedied = self.findings.iter().filter(|own| own.remedy.is_some());
         let needed = Vec::from_iter(remedied.chain(&points).map(|own| own.id.clone()));
         for ((mut point, weakness), step) in points.into_iter().zip(weaknesses).zip(steps) {
-            let Remedied { subject, patch, overrides, diff } = step;
+            let Remedied { subject, patch, overrides, diff, has_other_encoding } = step;
             point.remedy = Some(TestedRemedy {
                 action: weakness.action,
                 confirm: weakness.confirm,
@@ -154,6 +154,7 @@ impl Treatment<'_, '_> {
                 cost: cost.clone(),
                 needs: needed.iter().filter(|id| **id != point.id).cloned().collect(),
                 is_patch: !patch.is_empty(),
+                has_other_encoding,
                 diff,
                 patch,
                 overrides,

@@ -24,6 +24,7 @@ pub struct Subject {
 
 /// A system with one more remedy.
 pub(super) struct Remedied {
+    pub(super) has_other_encoding: bool,
     pub(super) subject: Subject,
     pub(super) patch: Patch,
     pub(super) overrides: Vec<String>,
@@ -47,7 +48,13 @@ impl Subject {
             Side::Configuration(snapshot) => {
                 let own = self.target.as_ref()?.remedied(snapshot, name, weakness.remedy)?;
                 let subject = Subject::of_target(own.target, own.snapshot);
-                Some(Remedied { subject, patch: own.patch, overrides: Vec::new(), diff: own.diff })
+                Some(Remedied {
+                    subject,
+                    patch: own.patch,
+                    overrides: Vec::new(),
+                    diff: own.diff,
+                    has_other_encoding: own.has_other_encoding,
+                })
             }
             Side::Scenario(source, folder) => {
                 let overrides =
@@ -56,7 +63,13 @@ impl Subject {
                 let edited = Source::new(source.name(), source.clone().set_all(&overrides).ok()?.text());
                 gameday_analysis::parse(&edited, folder).ok()?;
                 let subject = Subject::of_scenario(edited, folder.clone());
-                Some(Remedied { subject, patch: Patch::default(), overrides, diff: String::new() })
+                Some(Remedied {
+                    subject,
+                    patch: Patch::default(),
+                    overrides,
+                    diff: String::new(),
+                    has_other_encoding: false,
+                })
             }
         }
     }
