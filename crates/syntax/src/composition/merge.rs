@@ -180,7 +180,11 @@ impl Merger {
             }
         }
         let named = ["services", "components", "workloads", "nodes"].into_iter().flat_map(|name| scenario.all(name));
-        if let Some(wildcard) = named.into_iter().find(|entry| entry.name.contains('*')) {
+        // An entry with the fields that define a service, a workload or a pool merely has `*` in its name.
+        let is_definition =
+            |item: &Item| ["endpoints", "to", "mix", "cpu"].iter().any(|field| item.get(field).is_some());
+        let is_wildcard = |item: &&Item| item.name.contains('*') && item.head().is_empty() && !is_definition(item);
+        if let Some(wildcard) = named.into_iter().find(is_wildcard) {
             let mistake = Mistake::at_key(Code::UnknownReference, wildcard, "this wildcard matches nothing");
             return Err(mistake.help("it changes the entries of earlier files; for all services, use `defaults`"));
         }

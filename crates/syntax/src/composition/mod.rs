@@ -159,6 +159,7 @@ impl Source {
             return Ok(self);
         }
         let layers = extends::layers(Item::from_outline(&self, &root), &mut self, folder, library)?;
+        parameters::check_names(&layers).map_err(|mistake| mistake.locate(&self))?;
         let composition = Arc::new(Composition { layers, first_argument: self.arguments.len() });
         self.composition = Some(composition.clone());
         composition.flatten(&self)
@@ -222,10 +223,11 @@ impl Composition {
         scenario.origin = own.origin.map(Origin::pinned);
         scenario.comments_mut().extend_from_slice(own.comments());
         for (overlay, role) in overlays {
-            let mut overlay = overlay.clone();
-            overlay
-                .members_mut()
-                .retain(|field| !FIELDS.contains(&&*field.name) || ["defaults", "set"].contains(&&*field.name));
+            // Copying the definitions of all experiments for each of them would take quadratic time.
+            let is_applied =
+                |field: &&Item| !FIELDS.contains(&&*field.name) || ["defaults", "set"].contains(&&*field.name);
+            let fields = overlay.members().iter().filter(is_applied).cloned().collect();
+            let mut overlay = Item::group("", '(', fields);
             parameters.substitute(&mut overlay, &mut merger)?;
             overlay.get("defaults").filter(|_| role != Role::File).into_iter().for_each(|own| merger.require(own));
             merger.apply(&mut scenario, overlay)?;
@@ -296,6 +298,13 @@ impl Composition {
         names
     }
 
+    /// Whether `name` is one of the [`names`](Self::names) of a kind.
+    fn defines(&self, kind: Kind, name: &str) -> bool {
+        let mut newest_first = self.layers.iter().rev().filter_map(|layer| layer.get(kind.definitions));
+        let last = newest_first.find_map(|item| if item.is(merge::REMOVE) { Some(item) } else { item.get(name) });
+        last.is_some_and(|item| !item.is(merge::REMOVE))
+    }
+
     /// The name of the overlay of a kind that the last override or file selects.
     fn selected(&self, kind: Kind, source: &Source) -> Result<Option<String>, Mistake> {
         let Kind { selector, definitions } = kind;
@@ -303,10 +312,11 @@ impl Composition {
         let choice = self.overrides(selector, source).pop().map(|(_, value)| value).or_else(written);
         let Some(choice) = choice.filter(|choice| !choice.is("None")) else { return Ok(None) };
         let name = choice.as_string().unwrap_or_else(|| choice.compact());
-        let names = self.names(kind);
-        if names.contains(&name.as_str()) {
+        if self.defines(kind, &name) {
             return Ok(Some(name));
         }
+
+        let names = self.names(kind);
         let suggestion = match names.is_empty() {
             true => Suggestion::plain(format!("define it, as in `{definitions}: {{ {name:?}: (…) }}`")),
             false => Suggestion::for_name(&name, names),

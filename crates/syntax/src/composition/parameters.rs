@@ -25,7 +25,7 @@ impl Parameters {
         overrides: Vec<(Vec<Segment>, Item)>,
         merger: &mut Merger,
     ) -> Result<Parameters, Mistake> {
-        let names = declared_names(layers)?;
+        let names = declared_names(layers);
         let mut own = Parameters { values: Item::group("", '{', Vec::new()), changed: Vec::new() };
         for (overlay, role) in selected {
             for parameter in overlay.all("params") {
@@ -80,10 +80,14 @@ fn reference(item: &Item) -> Option<String> {
     (item.head() == "Param").then(|| name.as_string().unwrap_or_else(|| name.compact()))
 }
 
-/// The names of the parameters. A file must declare and use each, so that a misspelt name is never ignored.
-fn declared_names(layers: &[Item]) -> Result<BTreeSet<&str>, Mistake> {
+fn declared_names(layers: &[Item]) -> BTreeSet<&str> {
+    layers.iter().flat_map(|layer| layer.all("params")).map(|parameter| parameter.name.as_str()).collect()
+}
+
+/// Checks that the files declare and use each parameter, so that a misspelt name is never ignored.
+pub(super) fn check_names(layers: &[Item]) -> Result<(), Mistake> {
     let declared = || layers.iter().flat_map(|layer| layer.all("params"));
-    let names: BTreeSet<&str> = declared().map(|parameter| parameter.name.as_str()).collect();
+    let names = declared_names(layers);
     let overlays = layers.iter().flat_map(|layer| KINDS.iter().flat_map(|kind| layer.all(kind.definitions)));
     if let Some(unknown) = overlays.flat_map(|own| own.all("params")).find(|own| !names.contains(&*own.name)) {
         return Err(not_declared(&unknown.name, Mistake::at_key(Code::UnknownReference, unknown, ""), &names));
@@ -99,7 +103,7 @@ fn declared_names(layers: &[Item]) -> Result<BTreeSet<&str>, Mistake> {
             Mistake::at_key(Code::InvalidValue, unused, format!("the parameter `{}` is not used", unused.name));
         return Err(mistake.help(format!("write `Param({:?})` in place of a value", unused.name)));
     }
-    Ok(names)
+    Ok(())
 }
 
 fn not_declared(name: &str, place: Mistake, declared: &BTreeSet<&str>) -> Mistake {
