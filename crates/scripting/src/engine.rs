@@ -8,7 +8,7 @@ use rhai::packages::{
     ArithmeticPackage, BasicArrayPackage, BasicFnPackage, BasicIteratorPackage, BasicMapPackage, BasicStringPackage,
     LogicPackage, Package,
 };
-use rhai::{Array, Dynamic, Engine, EvalAltResult, FnPtr, NativeCallContext};
+use rhai::{Array, Dynamic, Engine, EvalAltResult, EvalContext, FnPtr, NativeCallContext};
 use sim_core::{Draw, RequestRng};
 
 /// The maximum number of operations in one evaluation.
@@ -24,6 +24,8 @@ pub(crate) const CALLS_MAX: usize = 16;
 /// The deepest nesting of expressions and blocks.
 const NESTING_MAX: usize = 48;
 const VARIABLES_MAX: usize = 200;
+/// The sizes of all variables are checked once in this many uses of a variable.
+const USES_PER_CHECK: u32 = 64;
 /// The words and operators that a script cannot use, with what to write instead.
 pub(crate) const DISABLED: [(&str, &str); 6] = [
     ("curry", "pass the values as arguments"),
@@ -46,6 +48,8 @@ thread_local! {
     pub(crate) static STRICT_ENGINE: Engine = crate::strict_comparisons::strict(engine());
     /// The random number generator of the running script, if it has one.
     pub(crate) static DRAWS: Cell<Option<RequestRng>> = const { Cell::new(None) };
+    /// How often the current evaluation has used a variable.
+    pub(crate) static VARIABLE_USES: Cell<u32> = const { Cell::new(0) };
 }
 
 fn engine() -> Engine {
@@ -65,11 +69,26 @@ fn engine() -> Engine {
     for (symbol, _) in DISABLED {
         engine.disable_symbol(symbol);
     }
+    #[expect(deprecated, reason = "Rhai marks this function as volatile, and has no other hook with the variables")]
+    engine.on_var(|_, _, context| check_variables(&context).map(|()| None));
     add_mathematics(&mut engine);
     add_sorting(&mut engine);
     engine.register_fn("random", || draw(|rng| rng.unit()));
     crate::balancer::add_functions(&mut engine);
     engine
+}
+
+/// Limits the size of the variables. For `table[i] = row`, Rhai itself measures only the row.
+fn check_variables(context: &EvalContext<'_, '_, '_, '_, '_, '_>) -> Fallible<()> {
+    VARIABLE_USES.set(VARIABLE_USES.get() + 1);
+    if !VARIABLE_USES.get().is_multiple_of(USES_PER_CHECK) {
+        return Ok(());
+    }
+
+    for value in context.scope().iter_raw().map(|(_, _, value)| value).chain(context.this_ptr()) {
+        context.engine().ensure_data_size_within_limits(value)?;
+    }
+    Ok(())
 }
 
 /// Overrides Rhai's array functions, such as `sort`, that ignore errors from their callback or panic if it is not a

@@ -9,7 +9,7 @@ use rhai::{AST, Array, Dynamic, EvalAltResult, Map, Position, Scope};
 use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::compilation::{Checked, lower_first};
-use crate::engine::{CALLS_MAX, DEPTH_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRICT_ENGINE};
+use crate::engine::{CALLS_MAX, DEPTH_MAX, DRAWS, ELEMENTS_MAX, ENGINE, OPERATIONS_MAX, STRICT_ENGINE, VARIABLE_USES};
 use crate::runtime_error::Failure;
 
 /// The names of the variables that are available in every kind of script.
@@ -72,6 +72,7 @@ impl Instance {
         self.set(FIRST, self.evaluations == 0);
         self.evaluations += 1;
         DRAWS.set(rng.as_deref().copied());
+        VARIABLE_USES.set(0);
         let variables = self.scope.len();
         let engine = if self.script.needs_strict_operators { &STRICT_ENGINE } else { &ENGINE };
         let result = engine.with(|engine| {
