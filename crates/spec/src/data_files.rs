@@ -6,7 +6,7 @@ use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Where a scenario's data files are: in a folder, or built into the binary. A file in the folder wins.
 #[derive(Clone, Copy, Debug)]
@@ -18,19 +18,30 @@ pub struct DataFiles<'a> {
 }
 
 /// The parsed contents of data files, keyed by a description of what was read.
-type Cache = Mutex<BTreeMap<String, Box<dyn Any + Send>>>;
+type Cache = Arc<Mutex<BTreeMap<String, Box<dyn Any + Send>>>>;
 
 /// Data files that are read and parsed only once, however many variants of a scenario name them.
-#[derive(Debug)]
+#[derive(Clone)]
 pub(crate) struct CachedFiles {
     folder: PathBuf,
     built_in: &'static [(&'static str, &'static str)],
     cache: Cache,
 }
 
+/// The text leaves out the folder, because it is a part of what identifies a stored run.
+impl fmt::Debug for CachedFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}
+
 impl CachedFiles {
     pub(crate) fn new(files: DataFiles<'_>) -> CachedFiles {
-        CachedFiles { folder: files.folder.to_owned(), built_in: files.built_in, cache: Cache::default() }
+        CachedFiles {
+            folder: files.folder.to_owned(),
+            built_in: files.built_in,
+            cache: files.cache.cloned().unwrap_or_default(),
+        }
     }
 
     pub(crate) fn get(&self) -> DataFiles<'_> {

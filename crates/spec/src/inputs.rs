@@ -21,7 +21,7 @@ use sim_core::{SimDuration, Time};
 pub use self::prometheus_rule_files::{rule_files, rules_only};
 pub use self::scripts::share_scripts;
 use crate::csv_recordings::{self, FileError};
-use crate::data_files::DataFiles;
+use crate::data_files::{CachedFiles, DataFiles};
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Unknown, UnknownRange, Workload, walk};
 use crate::series::{Demand, Exports};
 
@@ -55,6 +55,10 @@ pub struct Inputs {
     // The scenario that results from each list of overrides that an action or fault applies, or the error if they are
     // invalid.
     changed: BTreeMap<Vec<String>, Result<Scenario, String>>,
+    // The inputs at the ends of the unknown settings, which are part of what identifies a run.
+    ends: Vec<Inputs>,
+    // Where the files were read from, so that the ends of the unknowns can be loaded in the same way.
+    origin: Option<CachedFiles>,
     // Whether files are only listed, and not read.
     is_listing: bool,
 }
@@ -67,7 +71,8 @@ impl Inputs {
     }
 
     pub(crate) fn read_from(scenario: &Scenario, folder: DataFiles<'_>) -> Inputs {
-        Inputs::gather(Inputs::default(), scenario, folder)
+        let origin = CachedFiles::new(folder);
+        Inputs::gather(Inputs { origin: Some(origin.clone()), ..Inputs::default() }, scenario, origin.get())
     }
 
     /// Lists the paths of the data files that `scenario` refers to, without opening them.
@@ -137,12 +142,34 @@ impl Inputs {
             }
         }
         inputs.changed = changed;
+        inputs.read_ends(scenario, folder);
         inputs
     }
 
-    /// Applies the `Set` actions of `scenario` to it again, after it has been edited.
-    pub(crate) fn follow(&mut self, scenario: &Scenario) {
-        self.changed = scenario.changed();
+    /// Reads the files at the ends of each unknown setting. Validation reports an end that is invalid.
+    fn read_ends(&mut self, scenario: &Scenario, folder: DataFiles<'_>) {
+        for unknown in scenario.unknowns.values() {
+            let UnknownRange::Setting { path, best, worst, .. } = &unknown.range else { continue };
+            for value in [best, worst] {
+                let Ok(mut end) = scenario.with(&[format!("{path}={value}")]) else { continue };
+                end.unknowns.clear();
+
+                let files = Inputs::files(&end);
+                if !self.is_listing && !files.is_empty() {
+                    self.ends.push(Inputs::read_from(&end, folder));
+                }
+                self.files.extend(files);
+            }
+        }
+    }
+
+    /// Loads the files, scripts and `Set` actions of `scenario`, which is an edited copy of the one that these inputs
+    /// were read for.
+    pub(crate) fn reload(&self, scenario: &Scenario) -> Inputs {
+        match &self.origin {
+            Some(origin) => Inputs::read_from(scenario, origin.get()),
+            None => Inputs { changed: scenario.changed(), ..self.clone() },
+        }
     }
 
     /// The names of all alerts that could fire.

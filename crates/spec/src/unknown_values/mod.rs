@@ -138,7 +138,7 @@ pub fn assume(
     }
     values.iter().try_for_each(|(range, value)| apply(range, value, &mut scenario))?;
     let unknown_names = named_targets::resolve(&mut scenario);
-    inputs.follow(&scenario);
+    let inputs = inputs.reload(&scenario);
     if let Some(problem) = unknown_names.into_iter().chain(validate::validate(&scenario, &inputs)).next() {
         return Err(format!("{} (at {})", problem.message, problem.path));
     }
