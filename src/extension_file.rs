@@ -1,7 +1,6 @@
 //! Saves the result of a command as a small scenario that extends the original.
 
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs;
 use std::path::{Component, Path};
 
 use anyhow::{Context, ensure};
@@ -34,7 +33,7 @@ pub(crate) fn save(
     while let Err(errors) = gameday_analysis::parse(&Source::new(path.to_string_lossy(), &text), folder(path)) {
         text = with_quotes(&text, &errors).with_context(|| format!("cannot save {}:\n{errors}", path.display()))?;
     }
-    let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = crate::whole_file::create(path, &text);
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 

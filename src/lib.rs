@@ -56,6 +56,7 @@ mod study;
 mod targets;
 mod text_table;
 mod threads;
+mod whole_file;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};
 pub use models;

@@ -1,7 +1,7 @@
 //! `gameday fmt`: formats scenario, study and assumptions files.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::Context;
 use gameday_spec::text::{Diagnostics, Source};
@@ -13,6 +13,7 @@ use crate::args::FmtArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::scenario_files;
+use crate::whole_file::replace;
 
 const STANDARD_INPUT: &str = "-";
 
@@ -61,14 +62,4 @@ fn read(file: &Path) -> Result<(Source, String), Diagnostics> {
     };
     let formatted = Item::parse(&source)?.file_like(source.text());
     Ok((source, formatted))
-}
-
-/// Replaces the content of a file in one step, so that a full disk cannot destroy it. Keeps its links and permissions.
-fn replace(file: &Path, text: &str) -> io::Result<()> {
-    let real = file.canonicalize()?;
-    let permissions = fs::OpenOptions::new().append(true).open(&real)?.metadata()?.permissions();
-    let aside = tempfile::NamedTempFile::new_in(real.parent().unwrap_or(&real))?;
-    fs::write(&aside, text)?;
-    fs::set_permissions(&aside, permissions)?;
-    aside.persist(&real).map(drop).map_err(io::Error::from)
 }

@@ -1,7 +1,6 @@
 //! `gameday new`: copies a template, a built-in scenario or a CI workflow, or writes a project file.
 
-use std::fs::File;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
@@ -122,7 +121,7 @@ pub(super) fn write(text: &str, out: Option<&Path>, console: &Console) -> anyhow
         Some(path) => {
             let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
             folder.with_context(|| format!("cannot write {}", path.display()))?;
-            let file = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+            let file = crate::whole_file::create(path, text);
             if file.as_ref().is_err_and(|error| error.kind() == ErrorKind::AlreadyExists) {
                 bail!("{} already exists; choose another name", path.display());
             }

@@ -6,8 +6,6 @@
 
 mod server;
 
-use std::fs::File;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -129,7 +127,7 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
         data_files::extract(&missing, original)?;
     }
     let path = unused_path(original);
-    let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
+    let written = crate::whole_file::create(&path, text);
     written.with_context(|| format!("cannot write {} (copy the text from the Scenario tab)", path.display()))?;
     Ok(path)
 }

@@ -158,7 +158,5 @@ pub(super) fn write(place: &Path, text: &str) -> std::io::Result<()> {
     if let Some(folder) = place.parent() {
         fs::create_dir_all(folder)?;
     }
-    let aside = place.with_extension("snap.partial");
-    fs::write(&aside, text)?;
-    fs::rename(aside, place)
+    crate::whole_file::replace(place, text)
 }

@@ -141,7 +141,8 @@ pub(crate) fn extract(files: &[(&str, &str)], scenario: &Path) -> anyhow::Result
         }
     }
     for (path, text) in &missing {
-        let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, text));
+        let written =
+            path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| crate::whole_file::replace(path, text));
         written.with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(missing.into_iter().map(|(path, _)| path).collect())

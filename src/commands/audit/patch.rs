@@ -48,5 +48,7 @@ pub(super) fn check_replaceable(path: &Path) -> anyhow::Result<()> {
 
 pub(super) fn write(path: &Path, diff: &str) -> anyhow::Result<()> {
     let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-    folder.and_then(|()| fs::write(path, diff)).with_context(|| format!("cannot write {}", path.display()))
+    folder
+        .and_then(|()| crate::whole_file::replace(path, diff))
+        .with_context(|| format!("cannot write {}", path.display()))
 }

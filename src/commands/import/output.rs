@@ -1,7 +1,7 @@
 //! Writes the imported scenario and its report.
 
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io;
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -55,19 +55,7 @@ pub(super) fn json(
 /// Atomically creates the file at `path` with the contents `text`.
 fn create(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    let mut builder = tempfile::Builder::new();
-    // Override the temporary file's private permissions, so that the umask applies as for any new file.
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
-    let mut file = builder.prefix(".gameday-import-").suffix(".partial").tempfile_in(path.with_file_name(""))?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().sync_all()?;
-    let persisted = match file.persist_noclobber(path) {
-        // Fall back to a plain rename, because some file systems support neither an exclusive rename nor hard links.
-        Err(failed) if failed.error.kind() != ErrorKind::AlreadyExists && !path.exists() => failed.file.persist(path),
-        persisted => persisted,
-    };
-    persisted.map(drop).map_err(|failed| failed.error)
+    crate::whole_file::create(path, text)
 }
 
 /// Prints the report `text` to standard output. Without `--out`, the scenario uses standard output, so the report goes
