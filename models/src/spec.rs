@@ -3,6 +3,7 @@
 
 pub use gameday_algorithms::spec::*;
 
+pub use crate::chaos::draws::{Draws, VictimKind};
 pub use crate::chaos::faults::Disruption;
 pub use crate::chaos::faults::drain::DrainFault;
 pub use crate::chaos::operator::kinds::OperatorAction;

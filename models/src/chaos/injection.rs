@@ -9,6 +9,7 @@ use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 
+use super::draws::VictimKind;
 use super::operator::Act;
 use super::target::Drawn;
 use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target};
@@ -255,23 +256,17 @@ impl World {
                 nodes = target.draw(down, chance, |node| self.cluster.identity_of_node(node), &mut rng);
             }
             Hits::Pods | Hits::Messages | Hits::Calls => {
-                pods = target.draw(
-                    self.cluster.pods_in(&target),
-                    chance,
-                    |pod| self.cluster.identity_of_pod(pod),
-                    &mut rng,
-                );
+                let running = self.cluster.pods_in(&target);
+                pods = target.draw(running.clone(), chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
+                self.note_draw(id, &running, &pods, |world, pod| world.kinds_of_pod(cx.now, pod));
             }
             Hits::Nodes => {
                 // If the fault hits all matching nodes, include those that are already down, so that they stay down
                 // until it ends.
                 let down = !target.is_drawn() && chance.is_none();
-                nodes = target.draw(
-                    self.cluster.nodes_in(&target, down),
-                    chance,
-                    |node| self.cluster.identity_of_node(node),
-                    &mut rng,
-                );
+                let matching = self.cluster.nodes_in(&target, down);
+                nodes = target.draw(matching.clone(), chance, |node| self.cluster.identity_of_node(node), &mut rng);
+                self.note_draw(id, &matching, &nodes, |world, node| world.kinds_of_node(cx.now, node));
                 if target.is_place() && chance.is_none() && (target.region.is_some() || target.zone.is_some()) {
                     hosting_zones = self.hosting_places(&target).into_iter().map(|(_, zone)| zone).collect();
                     members = self.members_in(&hosting_zones);
@@ -288,16 +283,15 @@ impl World {
                     places.clone_from(&hosting);
                 }
                 let drawn = if hits == Hits::Zones {
-                    among.draw(
-                        places.clone(),
-                        chance,
-                        |zone| super::target::identity_of_zone(&self.network, &places, zone),
-                        &mut rng,
-                    )
+                    let identity = |zone| super::target::identity_of_zone(&self.network, &places, zone);
+                    let drawn = among.draw(places.clone(), chance, identity, &mut rng);
+                    self.note_draw(id, &places, &drawn, |_, (region, zone)| vec![VictimKind::Zone(region, zone)]);
+                    drawn
                 } else {
-                    let mut regions: Vec<_> = places.iter().map(|(region, _)| *region).collect();
-                    regions.dedup();
-                    let regions = among.draw(regions, chance, |region| self.network.identity(region), &mut rng);
+                    let mut all: Vec<_> = places.iter().map(|(region, _)| *region).collect();
+                    all.dedup();
+                    let regions = among.draw(all.clone(), chance, |region| self.network.identity(region), &mut rng);
+                    self.note_draw(id, &all, &regions, |_, region| vec![VictimKind::Region(region)]);
                     let hosting = hosting.into_iter().filter(|(region, _)| regions.contains(region));
                     hosting_zones.extend(hosting.map(|(_, zone)| zone));
                     places.into_iter().filter(|(region, _)| regions.contains(region)).collect()

@@ -18,6 +18,7 @@
 //! Not modelled: faults inside parts that the simulator does not represent, such as the contents of disks and caches.
 
 mod component_hosts;
+pub(crate) mod draws;
 pub(crate) mod faults;
 mod injection;
 mod network_rules;
@@ -29,7 +30,7 @@ mod target;
 pub(crate) mod trigger;
 mod victims;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use component_hosts::Hosts;
 use dyn_clone::DynClone;
@@ -367,6 +368,7 @@ pub(crate) struct Chaos {
     /// The number of injections so far.
     injections: u32,
     victims: victims::VictimLog,
+    draws: BTreeMap<FaultId, draws::Draws>,
     /// The active network fault rules.
     links: Links,
     /// The servers of remote components.

@@ -84,6 +84,10 @@ impl World {
             let zones: Vec<_> = self.hosting_places(side).into_iter().map(|(_, zone)| zone).collect();
             victims.members = self.members_in(&zones);
         }
+        let names_place = sides.iter().any(|target| target.region.is_some() || target.zone.is_some());
+        if names_place || matches!(hits, Hits::Zones | Hits::Regions) {
+            self.note_members_by_place(injection.fault(), &victims.members);
+        }
         self.chaos.victims.failed.clear();
         self.chaos.victims.injections.push((injection.id(), victims));
     }

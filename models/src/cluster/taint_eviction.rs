@@ -45,7 +45,8 @@ impl World {
         for (id, node) in cluster.nodes.entries().filter(|(_, node)| node.alive && !node.removed) {
             for &pod in node.pods.iter().filter(|pod| cluster[**pod].is_active()) {
                 let must_leave = cluster.taints_of(id).any(|added| {
-                    let is_repeat = cluster[pod].created > added.since && cluster[cluster[pod].replica_set].has_lost_pod;
+                    let is_repeat =
+                        cluster[pod].created > added.since && cluster[cluster[pod].replica_set].has_lost_pod;
                     let lasts = added.by.and_then(|injection| self.chaos.duration_of(injection));
                     let is_in_time = |time: Time| lasts.is_none_or(|duration| time <= added.since + duration);
                     !is_repeat && cluster.eviction_by(&added, pod).is_some_and(is_in_time)

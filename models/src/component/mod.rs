@@ -348,6 +348,12 @@ pub trait ComponentModel: DynClone {
         SimDuration::ZERO
     }
 
+    /// Whether `replica` alone takes the writes of this component, or of one of its shards.
+    #[doc(hidden)]
+    fn is_primary(&self, _now: Time, _replica: ReplicaId) -> bool {
+        false
+    }
+
     /// Whether the migration of a version has started and not completed.
     #[doc(hidden)]
     fn is_migrating(&self, _version: ReplicaSetId) -> bool {

@@ -23,6 +23,7 @@ use models::consensus::ConsensusGroupId;
 use models::raft::MemberId;
 use models::self_healing::{Affected, Cause};
 use models::service::ServiceId;
+use models::spec::Draws;
 use models::world::{Fact, World};
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
@@ -60,6 +61,8 @@ pub struct ChaosMeter {
     /// For each second in which requests ended: that second, the number of good requests and the total.
     seconds: Vec<(u32, u32, u32)>,
     pub injections: Vec<InjectionRecord>,
+    /// The random choices of victims. They are set when the run ends.
+    pub draws: BTreeMap<FaultId, Draws>,
     links: Links,
     /// The signals so far, each with the number of injections before it. They are matched with the injections when the
     /// run ends.
@@ -303,6 +306,7 @@ impl ChaosMeter {
 
     /// Reads the victims of each injection from `world`, and finds its detection and recovery.
     pub(super) fn finish(&mut self, world: &World) {
+        self.draws.clone_from(world.draws());
         for (record, (injection, victims)) in self.injections.iter_mut().zip(world.victims()) {
             debug_assert_eq!(record.injection, *injection, "the world and the meter record the same injections");
             record.reach = victims.clone();

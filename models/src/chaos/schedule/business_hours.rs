@@ -97,6 +97,10 @@ impl Settings for BusinessHours {
 
     forward_check!(fn check(&self, duration: SimDuration));
 
+    fn is_random(&self) -> bool {
+        true
+    }
+
     fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)
     }

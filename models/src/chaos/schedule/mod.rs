@@ -67,6 +67,12 @@ pub trait Settings: Build<dyn Recur> {
         None
     }
 
+    /// Returns whether chance decides when or whether the fault is injected. A verdict then needs many injections.
+    #[doc(hidden)]
+    fn is_random(&self) -> bool {
+        false
+    }
+
     /// Returns the trigger of the released form of an event-based schedule. gameday calls [`Schedule::trigger`].
     fn trigger(&self) -> Option<&crate::chaos::Trigger> {
         None

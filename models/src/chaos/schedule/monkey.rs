@@ -45,6 +45,10 @@ impl Settings for Monkey {
 
     forward_check!(fn check(&self, duration: SimDuration));
 
+    fn is_random(&self) -> bool {
+        self.level < 1.0
+    }
+
     fn interval(&self) -> Option<SimDuration> {
         Some(self.every)
     }

@@ -28,6 +28,10 @@ impl Settings for Random {
 
     forward_check!(fn check(&self, duration: SimDuration));
 
+    fn is_random(&self) -> bool {
+        true
+    }
+
     fn interval(&self) -> Option<SimDuration> {
         Some(self.mean)
     }

@@ -895,6 +895,11 @@ impl ComponentModel for Data {
         self.start_migration(env, version, migration)
     }
 
+    fn is_primary(&self, now: Time, replica: ReplicaId) -> bool {
+        let mut writers = self.shards.iter().map(|shard| shard.replication.answers(now, &shard.members, true));
+        writers.any(|eligible| matches!(eligible, EligibleReplicas::Only(only) if only == replica))
+    }
+
     fn is_migrating(&self, version: ReplicaSetId) -> bool {
         self.migrating.contains(&version)
     }

@@ -1,0 +1,137 @@
+//! Records which kinds of victim each fault could have hit by chance, and how often it did.
+//!
+//! For example, a fault that pauses one of twelve pods may spare the only database. The assessment then asks for more
+//! replications. Victims of one kind, such as the followers of a database, are taken to be interchangeable.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gameday_algorithms::ids::{ConsensusGroupId, FaultId, PodId, ReplicaSetId, ServiceId};
+use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
+use sim_core::Time;
+
+use crate::consensus::GroupMember;
+use crate::world::World;
+
+/// A property of a victim that can decide how much harm its loss does. One victim can have several.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum VictimKind {
+    /// A pod of this service, in any version, or a node that runs one.
+    Service(ServiceId),
+    /// A pod of this replica group, or a node that runs one.
+    Group(ReplicaSetId),
+    /// A node that runs every pod of a service that has several.
+    AllPods(ServiceId),
+    /// The pod that takes the writes of a database or a shard, or its node.
+    Primary(ServiceId),
+    /// The leader of a Raft group.
+    Leader(ConsensusGroupId),
+    /// A whole zone.
+    Zone(RegionId, ZoneId),
+    /// A region, or a pod in it.
+    Region(RegionId),
+}
+
+/// The random choices of victims that one fault has made.
+#[derive(Clone, Debug, Default)]
+pub struct Draws {
+    /// The number of victims that chance selected.
+    pub victims: u64,
+    /// The number of victims of each kind.
+    pub hits: BTreeMap<VictimKind, u64>,
+    /// The kinds that some candidates had, and others did not.
+    pub avoidable: BTreeSet<VictimKind>,
+}
+
+impl World {
+    /// The random choices of each fault that has had any.
+    #[doc(hidden)]
+    pub fn draws(&self) -> &BTreeMap<FaultId, Draws> {
+        &self.chaos.draws
+    }
+
+    /// Records that `fault` selected `victims`, which are in the same order as the `candidates`.
+    pub(super) fn note_draw<T: Copy + PartialEq>(
+        &mut self,
+        fault: FaultId,
+        candidates: &[T],
+        victims: &[T],
+        kinds_of: impl Fn(&World, T) -> Vec<VictimKind>,
+    ) {
+        let is_by_chance = self.chaos.faults[fault].schedule.chance().is_some_and(|chance| chance < 1.0);
+        if victims.len() == candidates.len() && !is_by_chance {
+            return;
+        }
+
+        let mut draws = self.chaos.draws.remove(&fault).unwrap_or_default();
+        let mut candidates_by_kind = BTreeMap::<VictimKind, usize>::new();
+        let mut remaining = victims.iter().peekable();
+        for candidate in candidates {
+            let is_hit = remaining.next_if_eq(&candidate).is_some();
+            for kind in kinds_of(self, *candidate) {
+                *candidates_by_kind.entry(kind).or_default() += 1;
+                if is_hit {
+                    *draws.hits.entry(kind).or_default() += 1;
+                }
+            }
+        }
+
+        candidates_by_kind.retain(|_, count| *count < candidates.len());
+        draws.avoidable.extend(candidates_by_kind.into_keys());
+        draws.victims += victims.len() as u64;
+        self.chaos.draws.insert(fault, draws);
+    }
+
+    /// Records that `fault` hit the Raft `members` of some place. An election has decided whether the leader is there.
+    pub(super) fn note_members_by_place(&mut self, fault: FaultId, members: &[GroupMember]) {
+        let mut leaders = Vec::new();
+        for (id, group) in self.consensus_groups() {
+            let count = members.iter().filter(|member| member.0 == id).count();
+            if let Some(leader) = group.leader().filter(|_| 0 < count && count < group.ids().count()) {
+                leaders.push((VictimKind::Leader(id), members.contains(&(id, leader))));
+            }
+        }
+
+        for (kind, is_hit) in leaders {
+            let draws = self.chaos.draws.entry(fault).or_default();
+            draws.avoidable.insert(kind);
+            *draws.hits.entry(kind).or_default() += u64::from(is_hit);
+        }
+    }
+
+    pub(super) fn kinds_of_pod(&self, now: Time, id: PodId) -> Vec<VictimKind> {
+        let pod = &self.cluster[id];
+        let replica_set = &self.cluster[pod.replica_set];
+
+        let mut kinds = vec![match replica_set.deployment {
+            Some(_) => VictimKind::Service(replica_set.service),
+            None => VictimKind::Group(pod.replica_set),
+        }];
+        if let Some(node) = pod.node {
+            kinds.push(VictimKind::Region(self.cluster[node].place.region));
+        }
+        if let Some(replica) = pod.replica
+            && self.components.entries().any(|(_, component)| component.is_primary(now, replica))
+        {
+            kinds.push(VictimKind::Primary(replica_set.service));
+        }
+        kinds
+    }
+
+    pub(super) fn kinds_of_node(&self, now: Time, id: NodeId) -> Vec<VictimKind> {
+        let cluster = &self.cluster;
+
+        let mut kinds = BTreeSet::from([VictimKind::Region(cluster[id].place.region)]);
+        let mut ready = BTreeMap::<ServiceId, u32>::new();
+        for &pod in cluster[id].pods.iter().filter(|pod| cluster[**pod].is_active()) {
+            kinds.extend(self.kinds_of_pod(now, pod));
+            *ready.entry(cluster[cluster[pod].replica_set].service).or_default() += u32::from(cluster[pod].ready);
+        }
+
+        for (service, count) in ready {
+            if count > 1 && count == cluster.ready(service) {
+                kinds.insert(VictimKind::AllPods(service));
+            }
+        }
+        Vec::from_iter(kinds)
+    }
+}
