@@ -2,6 +2,7 @@
 
 use sim_core::condition::ConditionKind;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
+use sim_core::{Bytes, Rate, SimDuration};
 
 use crate::{failed_request_latency, format};
 
@@ -20,8 +21,27 @@ pub(crate) fn format_value(check: &Check, margin: bool) -> String {
     {
         Some(text) => text.to_owned(),
         None if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
-        None => format::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit),
+        None => {
+            let interval = check.low.zip(check.high).filter(|_| margin);
+            format::against_limits(value, interval, &check.unit, &limits(&check.demand, &check.unit))
+        }
     }
+}
+
+/// The quantities in a target such as "above 1s, below 2s", in `unit`. They only decide how many digits are shown.
+pub(crate) fn limits(target: &str, unit: &str) -> Vec<f64> {
+    let quantity = |word: &str| {
+        let seconds = word.parse().ok().map(SimDuration::as_secs_f64);
+        match unit {
+            "ms" => Some(1e3 * seconds?),
+            "s" => seconds,
+            "h" if seconds.is_some() => Some(seconds? / 3_600.0),
+            "1/s" => word.parse().ok().map(Rate::as_per_second),
+            "GiB" => word.parse::<Bytes>().ok().map(|size| size.count() as f64 / f64::from(1 << 30)),
+            _ => word.trim_matches(['%', '$']).parse().ok(),
+        }
+    };
+    target.split([' ', ',', '(', ')']).filter_map(quantity).collect()
 }
 
 /// Formats the observed value of a check in `results`, with its margin of error if `margin` is set.

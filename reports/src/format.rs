@@ -12,6 +12,11 @@ const UNSTEADY: f64 = 3.0;
 /// A margin of error of at most this fraction of its value is not shown.
 const NEGLIGIBLE: f64 = 5e-6;
 
+/// A margin of error of at most this amount is a rounding error.
+const ROUNDING: f64 = 1e-9;
+
+const PLACES_MAX: usize = 9;
+
 /// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.
 const PROSE_NAMES: [(&str, &str); 14] = [
     (metric::LATENCY_MEAN, "mean latency"),
@@ -128,12 +133,21 @@ pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
 /// Formats `value` with its unit and the half-width of its confidence interval: `212.3 ± 3.9 ms`. For an asymmetric
 /// interval, shows the bounds instead: `121 (0 to 340) ms`.
 pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) -> String {
-    let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return quantity(value, unit) };
+    against_limits(value, interval, unit, &[])
+}
+
+/// Formats `value` like [`with_margin`], with enough digits to show on which side of each of the `limits` it is.
+pub(crate) fn against_limits(value: f64, interval: Option<(f64, f64)>, unit: &str, limits: &[f64]) -> String {
+    let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return beside_limits(value, unit, limits) };
     let margin = (high - value).max(value - low);
+    // The digits that matter in 99.9987% are those of the remaining 0.0013%.
+    let is_nearly_all = unit == "%" && value > 90.0 && value <= 100.0;
+    let size = if is_nearly_all { (100.0 - value).max(margin) } else { value.abs() };
     // A margin that the digits of the value cannot show says nothing.
-    if margin <= NEGLIGIBLE * value.abs() {
-        return quantity(value, unit);
+    if margin <= (NEGLIGIBLE * size).max(ROUNDING) {
+        return beside_limits(value, unit, limits);
     }
+
     let (factor, shown_unit) = match unit {
         "ms" => scale(value.abs().max(margin)),
         _ => (1.0, unit_name(unit)),
@@ -145,15 +159,42 @@ pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) 
     }
     let [value, margin, low, high] = [value, margin, low, high].map(|number| number * factor);
     // Show the margin of error with two significant digits, and the value with the same number of decimal places.
-    let places =
-        if margin > 0.0 { decimals(margin).saturating_sub(1).min(decimals(value) + 2) } else { decimals(value) };
+    let mut places = decimals(margin).saturating_sub(1).min(decimals(size * factor) + 2);
+    places = places_apart(margin, 0.0, places);
+    for limit in limits.iter().chain(is_nearly_all.then_some(&100.0)) {
+        places = places_apart(value, limit * factor, places);
+    }
+
     let text = match uneven {
         true if unit == "%" => {
-            return format!("{}% ({} to {}%)", grouped(value, places), trimmed(low, places), trimmed(high, places));
+            let shown = grouped(value, if value == 0.0 || value == 100.0 { 0 } else { places });
+            return format!("{shown}% ({} to {}%)", trimmed(low, places), trimmed(high, places));
         }
         true => format!("{} ({} to {})", grouped(value, places), trimmed(low, places), trimmed(high, places)),
         false => format!("{} ± {}", grouped(value, places), grouped(margin, places)),
     };
+    with_unit(text, shown_unit)
+}
+
+/// Formats `value` like [`quantity`], but with more digits if it would look equal to one of the `limits`.
+fn beside_limits(value: f64, unit: &str, limits: &[f64]) -> String {
+    let (factor, shown_unit) = if unit == "ms" { scale(value) } else { (1.0, unit_name(unit)) };
+    let usual = match unit {
+        "%" => percentage_places(value),
+        "$" => 2,
+        _ => decimals(value * factor),
+    };
+
+    let places = limits.iter().fold(usual, |places, limit| places_apart(value * factor, limit * factor, places));
+    if places == usual { quantity(value, unit) } else { with_unit(trimmed(value * factor, places), shown_unit) }
+}
+
+/// The fewest decimal places, from `least`, at which `value` and `other` look different. It is `least` if they are equal.
+fn places_apart(value: f64, other: f64, least: usize) -> usize {
+    (least..=PLACES_MAX).find(|places| grouped(value, *places) != grouped(other, *places)).unwrap_or(least)
+}
+
+fn with_unit(text: String, shown_unit: &str) -> String {
     match shown_unit {
         "" => text,
         "$" => format!("${text}"),
@@ -220,13 +261,23 @@ pub(crate) fn list(items: &[String], most: usize) -> String {
 pub(crate) fn percentage(value: f64) -> String {
     // Treat values within 1e-11 of 100 as exactly 100, because such a difference is floating-point error.
     if value > 90.0 && value < 100.0 - 1e-11 {
-        let shown = (2..=8).map(|decimals| grouped(value, decimals)).find(|shown| !shown.starts_with("100"));
-        return shown.unwrap_or_else(|| "> 99.99999999".to_owned());
+        let shown = grouped(value, percentage_places(value));
+        return if shown.starts_with("100") { "> 99.99999999".to_owned() } else { shown };
     }
     if value > 0.0 && value < 1e-8 {
         return "< 0.00000001".to_owned();
     }
     significant(value)
+}
+
+/// The decimal places of a percentage. It is never rounded up to 100, or to a number of nines that it does not have.
+fn percentage_places(value: f64) -> usize {
+    if !(value > 90.0 && value < 100.0) {
+        return decimals(value);
+    }
+
+    let mut nines = [99.0, 99.9, 99.99, 99.999, 99.9999, 99.99999].into_iter();
+    places_apart(value, nines.find(|level| *level > value + ROUNDING).unwrap_or(100.0), places_apart(value, 100.0, 2))
 }
 
 /// Formats the percentage of good requests during a fault. If the percentage was higher before the fault, appends that
@@ -380,6 +431,30 @@ mod tests {
             [with_margin(12.3, None, "$"), with_margin(1234.5, Some((1230.0, 1239.0)), "$")].join(" "),
             "$12.30 $1,234.5 ± 4.5"
         );
+    }
+
+    #[test]
+    fn a_value_has_the_digits_that_tell_it_from_its_limit_and_from_100_percent() {
+        let shown = [
+            against_limits(99.99875, Some((99.9961, 100.0)), "%", &[99.999]),
+            against_limits(100.0, Some((99.99991, 100.0)), "%", &[99.999]),
+            against_limits(99.9912, Some((99.9901, 99.9923)), "%", &[]),
+            against_limits(99.4996, None, "%", &[99.5]),
+            against_limits(99.99871, None, "%", &[]),
+            against_limits(1000.4, None, "ms", &[1000.0]),
+            against_limits(250.02, Some((240.02, 260.02)), "ms", &[250.0]),
+            against_limits(500.0, Some((499.996, 500.004)), "ms", &[500.0]),
+        ];
+        insta::assert_snapshot!(shown.join("\n"), @"
+        99.9988% (99.9961 to 100%)
+        100% (99.99991 to 100%)
+        99.9912 ± 0.0011%
+        99.4996%
+        99.9987%
+        1.0004 s
+        250.02 ± 10.00 ms
+        500.000 ± 0.004 ms
+        ");
     }
 
     #[test]

@@ -73,6 +73,12 @@ pub fn quantity(value: f64, unit: &str) -> String {
     format::quantity(value, unit)
 }
 
+/// Formats a value like [`quantity`], with enough digits to tell it from a `target` such as "below 250ms".
+#[doc(hidden)]
+pub fn against_target(value: f64, unit: &str, target: &str) -> String {
+    crate::format::against_limits(value, None, unit, &crate::check_descriptions::limits(target, unit))
+}
+
 /// The observed value of a check, as summaries show it.
 pub fn observed(check: &sim_core::results::Check) -> String {
     crate::check_descriptions::format_value(check, false)

@@ -73,7 +73,9 @@ pub(super) fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
         None => format!("NOT FIXED: {count} of {all} checks {} not met, and no safe change helped.", are(count)),
     };
     let detail = |check: &CheckResult| {
-        let value = check.value.map_or("no data".to_owned(), |value| quantity(value, &check.unit));
+        let value = check
+            .value
+            .map_or("no data".to_owned(), |value| reports::terminal::against_target(value, &check.unit, &check.demand));
         let because = if check.reason.is_empty() { String::new() } else { format!("; {}", check.reason) };
         format!("{}: {value}, target {}{because}.", check.name, check.demand)
     };

@@ -5,7 +5,7 @@ use planning::{
     UtilisationBound, WidestUnknown,
 };
 use reports::answer::Answer;
-use reports::terminal::{paragraph, quantity};
+use reports::terminal::{against_target, paragraph, quantity};
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
 
@@ -293,9 +293,9 @@ fn sized(sizing: &Sizing) -> String {
 fn checks(label: &'static str, checks: &[CheckValue]) -> Vec<(&'static str, String)> {
     let describe = |check: &CheckValue| match check.value {
         Some(value) if !check.passes && check.is_certain && !check.reason.is_empty() => {
-            format!("{}: {}; {}", check.check, quantity(value, &check.unit), check.reason)
+            format!("{}: {}; {}", check.check, against_target(value, &check.unit, &check.check), check.reason)
         }
-        Some(value) => format!("{}: {}", check.check, quantity(value, &check.unit)),
+        Some(value) => format!("{}: {}", check.check, against_target(value, &check.unit, &check.check)),
         None => format!("{}: {}", check.check, check.reason),
     };
     listed(checks.iter().map(describe).collect()).into_iter().map(|text| (label, text)).collect()
