@@ -56,10 +56,17 @@ pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> S
         let instead = failure_change(results, comparison).map_or_else(String::new, |change| format!("; {change}"));
         return format!("{subject} is {text}{instead}");
     }
-    let by = comparison.relative.map(|(share, ..)| format!(" by {}%", format::grouped(100.0 * share.abs(), 1)));
+    // A success rate of 99.92% is 0.1% below one of 99.99%, which says nothing about its bad requests.
+    let relative = comparison.relative.filter(|_| metric.unit != "%");
+    let by = relative.map(|(share, ..)| format!(" by {}%", format::grouped(100.0 * share.abs(), 1)));
     let [from, to] = [comparison.baseline, comparison.other]
         .map(|point| format::quantity(results.points[point].estimates[comparison.metric].mean, &metric.unit));
-    format!("{subject} is worse{} (from {from} to {to})", by.unwrap_or_default())
+    let bad_before = 100.0 - results.points[comparison.baseline].estimates[comparison.metric].mean;
+    let is_success_rate = [sim_core::metric::GOOD_SHARE, sim_core::metric::OK_SHARE].contains(&metric.name.as_str());
+    let more = (is_success_rate && bad_before > 0.0).then(|| {
+        format!(", with {}% more bad requests", format::grouped(-100.0 * comparison.difference / bad_before, 0))
+    });
+    format!("{subject} is worse{} (from {from} to {to})", by.or(more).unwrap_or_default())
 }
 
 /// Describes how the error rate differs between the two sides of a comparison, falling back to the good request rate.
@@ -291,7 +298,7 @@ mod tests {
         );
         assert_eq!(
             describe_regression(&results, &results.comparisons[1]),
-            "ok_share of pr is worse by 1.7% (from 100% to 98.30%)"
+            "ok_share of pr is worse (from 100% to 98.30%)"
         );
     }
 }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use gameday_analysis::record::RunRecord;
+use gameday_experiments::paired::relative_change;
 use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_experiments::study::{
     CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
@@ -253,7 +254,8 @@ fn label(set: &[String]) -> String {
 fn worse_metrics(args: &CompareArgs, results: &StudyResults) -> Vec<String> {
     let threshold = args.fail_on_regression.map_or(FAR_WORSE, |threshold| threshold.fraction());
     let regressed = results.comparisons.iter().filter(|comparison| {
-        let by = comparison.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
+        let baseline = results.points[comparison.baseline].estimates[comparison.metric].mean;
+        let by = relative_change(&results.metrics[comparison.metric], baseline, comparison.difference);
         comparison.verdict == Verdict::Worse && by >= threshold
     });
     regressed.map(|comparison| reports::describe_regression(results, comparison)).collect()

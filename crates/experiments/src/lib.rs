@@ -10,6 +10,7 @@
 pub mod confirm;
 #[doc(hidden)]
 pub mod drills;
+pub mod paired;
 pub mod play;
 pub mod scorecard;
 pub mod study;

@@ -10,16 +10,14 @@ use sim_core::digest::Digest;
 use sim_core::metric;
 use sim_core::metric_value::{Better, Metric};
 use sim_core::order::Order;
-use sim_core::stats::{Interval, Welford, holm, student_p_value};
+use sim_core::stats::{Interval, Welford, holm};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
 use super::execute::{Sample, assessment, demands};
 use super::plan::Plan;
 use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
 use super::varied_parameters::Level;
-
-/// The smallest difference between two percentages that matters, in percentage points.
-const SHARE_MARGIN: f64 = 0.1;
+use crate::paired::{Margin, POINTS, Paired};
 
 /// The units of the metrics that trade off against each other: cost, latency and availability.
 const TRADED: [&[&str]; 3] = [&["$", "h"], &["ms"], &["%"]];
@@ -317,17 +315,16 @@ impl Comparator<'_> {
         if samples(baseline).is_empty() || samples(other).is_empty() {
             return unpaired(self.points, metric, &self.metrics[metric].unit, baseline, other);
         }
-        let both = samples(baseline).iter().zip(samples(other)).filter(|(a, b)| !a.is_nan() && !b.is_nan());
-        let (a, b): (Vec<f64>, Vec<f64>) = both.map(|(a, b)| (*a, *b)).unzip();
+        let paired = Paired::new(samples(baseline), samples(other));
+        let Paired { before: a, after: b } = &paired;
         if a.is_empty() {
             return None;
         }
-        let differences: Welford = a.iter().zip(&b).map(|(a, b)| b - a).collect();
+        let differences = paired.differences();
         let apart = |values: &[f64]| values.iter().copied().collect::<Welford>().variance();
-        let interval = Interval::paired(&b, &a, LEVEL);
-        let ratio = Interval::ratio(&b, &a, LEVEL);
-        let t = |error: f64| if differences.mean() == 0.0 { 0.0 } else { differences.mean() / error };
-        let independent = apart(&a) + apart(&b);
+        let interval = differences.interval(LEVEL);
+        let ratio = Interval::ratio(b, a, LEVEL);
+        let independent = apart(a) + apart(b);
         Some(Comparison {
             metric,
             baseline,
@@ -336,7 +333,7 @@ impl Comparator<'_> {
             difference: differences.mean(),
             interval: interval.map(|interval| (interval.low, interval.high)),
             relative: ratio.map(|ratio| (ratio.value - 1.0, ratio.low - 1.0, ratio.high - 1.0)),
-            p: differences.standard_error().map(|error| student_p_value(a.len() as f64 - 1.0, t(error))),
+            p: paired.p_value(),
             gain: (differences.variance() > 0.0).then(|| independent / differences.variance()),
             verdict: Verdict::Inconclusive,
         })
@@ -346,12 +343,14 @@ impl Comparator<'_> {
     /// does not differ between them, it uses the success rate, and then the p99 latency of all requests.
     fn default_goal(&self, groups: &[Vec<usize>]) -> Option<(usize, bool)> {
         let of_run = |name: &str| self.metrics.iter().position(|metric| metric.kind == "run" && metric.name == name);
+        let pairs = Vec::from_iter(groups.iter().flat_map(|group| group[1..].iter().map(|other| (group[0], *other))));
+        let is_significant = |metric: usize| {
+            self.family(metric, &pairs).iter().any(|comparison| comparison.p.is_some_and(|p| p < 1.0 - LEVEL))
+        };
         let differs = |metric: usize| {
-            let pairs = groups.iter().flat_map(|group| group[1..].iter().map(|other| (group[0], *other)));
-            let all = self.family(metric, &pairs.collect::<Vec<_>>());
+            let all = self.family(metric, &pairs);
             // A single replication allows no significance test, so the observed difference decides.
-            let is_large =
-                |comparison: &Comparison| comparison.p.is_none() && comparison.difference.abs() >= SHARE_MARGIN;
+            let is_large = |comparison: &Comparison| comparison.p.is_none() && comparison.difference.abs() >= POINTS;
             all.iter().any(|comparison| {
                 matches!(comparison.verdict, Verdict::Better | Verdict::Worse) || is_large(comparison)
             })
@@ -359,21 +358,20 @@ impl Comparator<'_> {
         let shares: Vec<usize> = [metric::GOOD_SHARE, metric::OK_SHARE].into_iter().filter_map(of_run).collect();
         let first = *shares.first()?;
         let slowest = of_run(metric::LATENCY_ALL_P99);
-        let deciding = shares.into_iter().find(|share| differs(*share));
+        let mut deciding = shares.iter().copied().find(|share| differs(*share));
+        // A tie in latency must not hide a small but significant difference in the bad requests.
+        if deciding.is_none() && !slowest.is_some_and(is_significant) {
+            deciding = shares.into_iter().find(|share| is_significant(*share));
+        }
         Some(deciding.map(|share| (share, false)).or(slowest.map(|slowest| (slowest, true))).unwrap_or((first, false)))
     }
 
     fn verdict(&self, comparison: &Comparison) -> Verdict {
-        // Compare percentages by absolute difference, because even 0.1 percentage points (one request in 1,000) can
-        // matter. Compare other metrics by ratio.
-        let is_share = self.metrics[comparison.metric].unit == "%";
-        let matters = |difference: f64, relative: f64| match is_share {
-            true => difference.abs() >= SHARE_MARGIN,
-            false => relative.abs() > self.margin,
-        };
-        let relative = comparison.relative.unwrap_or((f64::INFINITY, f64::INFINITY, f64::INFINITY));
+        let margin = Margin { relative: self.margin, ..Margin::COMPARE };
+        let baseline = self.points[comparison.baseline].estimates[comparison.metric].mean;
+        let matters = |difference: f64| margin.is_exceeded(&self.metrics[comparison.metric], baseline, difference);
         if comparison.p.is_some_and(|p| p < 1.0 - LEVEL) {
-            if !matters(comparison.difference, relative.0) {
+            if !matters(comparison.difference) {
                 return Verdict::NoDifference;
             }
             return match self.metrics[comparison.metric].better {
@@ -385,7 +383,7 @@ impl Comparator<'_> {
         }
         match comparison.interval {
             Some((0.0, 0.0)) => Verdict::NoDifference,
-            Some((low, high)) if !matters(low, relative.1) && !matters(high, relative.2) => Verdict::NoDifference,
+            Some((low, high)) if !matters(low) && !matters(high) => Verdict::NoDifference,
             _ => Verdict::Inconclusive,
         }
     }

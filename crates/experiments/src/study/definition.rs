@@ -186,4 +186,4 @@ impl Request {
 }
 
 /// By default, a difference between configurations counts as meaningful only if it is at least this fraction.
-pub const MARGIN: f64 = 0.05;
+pub const MARGIN: f64 = crate::paired::Margin::COMPARE.relative;

@@ -21,12 +21,11 @@ use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::miss::Missed;
 use sim_core::results::{Check, Verdict};
-use sim_core::stats::Interval;
 
 use super::Progress;
 use super::configurations::Configurations;
-use super::stored_mean_comparison::LEVEL;
 use super::work_sharing::{ClaimResult, Store, gather, once};
+use crate::paired::{Margin, Paired};
 
 /// The maximum number of replications used to compare checks and harm. It is limited because all are in memory at once.
 pub const REPLICATIONS_MAX: u32 = 200;
@@ -276,21 +275,9 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         let key = subject.map_or(["run", "", metric], |subject| [SUBJECT_KIND, subject, metric]);
         let pairs = baseline.values(key).into_iter().zip(other.values(key)).filter_map(|(a, b)| a.zip(b));
         let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
-        let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
-        let interval = Interval::paired(&b, &a, LEVEL);
-        // With only one pair of replications there is no confidence interval, so count a change only if the harm has
-        // doubled or halved.
-        let is_more = interval.map_or(after >= 2.0 * before, |interval| interval.low > 0.0);
-        let is_less = interval.map_or(before >= 2.0 * after, |interval| interval.high < 0.0);
-        let change = if before == 0.0 || (is_more && after > before * (1.0 + margin)) {
-            Change::Regression
-        } else if after == 0.0 || (is_less && after < before * (1.0 - margin)) {
-            Change::Improved
-        } else if !is_more && after >= 2.0 * before {
-            Change::Inconclusive
-        } else {
-            Change::Unchanged
-        };
+        let paired = Paired::new(&a, &b);
+        let [before, after] = paired.means();
+        let change = harm_change(&paired, Margin { relative: margin, ..Margin::COMPARE });
         let subject = subject.map(str::to_owned);
         (before + after > 0.0).then_some(HarmChange { metric, subject, baseline: before, other: after, change })
     };
@@ -310,4 +297,22 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         rises.for_each(|own| own.change = Change::Unchanged);
     }
     changes
+}
+
+fn harm_change(paired: &Paired, margin: Margin) -> Change {
+    let is_suspect = |paired: &Paired| paired.is_large_rise(margin) && paired.seems_to_rise(margin);
+    // A single pair has no confidence interval, and new harm needs none.
+    let grows = |paired: &Paired| {
+        paired.rises(margin) || is_suspect(paired) && (paired.before.len() == 1 || paired.means()[0] == 0.0)
+    };
+
+    if grows(paired) {
+        Change::Regression
+    } else if grows(&paired.reversed()) {
+        Change::Improved
+    } else if is_suspect(paired) {
+        Change::Inconclusive
+    } else {
+        Change::Unchanged
+    }
 }

@@ -9,7 +9,7 @@ use sim_core::stats::{Welford, student, student_p_value};
 use sim_core::study::{Comparison, Estimate, Point, Verdict};
 
 /// The confidence level of recorded intervals and of comparisons.
-pub(super) const LEVEL: f64 = 0.95;
+pub(super) const LEVEL: f64 = crate::paired::Margin::COMPARE.level;
 
 /// The recorded means of a run.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,18 +3,16 @@
 
 use gameday_analysis::assessment::{AssessedCheck, CheckId};
 use gameday_experiments::drills::FAULT;
+use gameday_experiments::paired::{Margin, Paired};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::results::Verdict;
-use sim_core::stats::{Interval, mean};
 
 use super::drill::{Drill, Kind};
 use super::results::Effect;
 use crate::variant_results::{Trial, check_name};
 
-/// Two versions count as different only if the harm in one exceeds that in the other by at least this fraction. For
-/// scale, adding a third replica reduces the impact of a crash by a third.
-const MARGIN: f64 = 0.25;
+const MARGIN: f64 = Margin::REVIEW.relative;
 /// The smallest increase in failed or slow requests that counts as a difference. The increase must reach both values of
 /// the pair: a number of requests per run, and a fraction of the requests to the targeted service.
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
@@ -27,14 +25,9 @@ const ZONE_MIN: f64 = 0.03;
 /// The smallest increase in the time that requests hang, in seconds, that counts as a difference.
 const HANGING_MIN: f64 = 5.0;
 const BACKLOG_MIN: f64 = 10.0;
-/// The confidence levels for comparing two versions. The first is needed to conclude that they differ, and the second
-/// to conclude that they do not.
-const LEVELS: (f64, f64) = (0.99, 0.8);
 /// The smallest increase per run that counts as a difference between versions, for failed checks and for harm other
 /// than a backlog.
 const HARM_MIN: f64 = 0.25;
-/// In the first round of seeds, a difference is accepted only if one version's harm exceeds the other's by this factor.
-const FIRST_ROUND_FACTOR: f64 = 3.0;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Measure {
@@ -166,19 +159,18 @@ pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> J
     if base == head {
         return Judgement::Same;
     }
-    let worse = excess(head, base, floor);
-    let better = excess(base, head, floor);
-    let [old, new] = [base, head].map(|values| mean(values.iter().copied()));
-    let is_clear = |excess: &[f64], more: f64, less: f64| {
-        (!is_first || more > FIRST_ROUND_FACTOR * less)
-            && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)
-    };
-    if is_clear(&worse, new, old) {
+
+    let margin = Margin { absolute: floor, ..Margin::REVIEW };
+    let worse = Paired::new(base, head);
+    let better = worse.reversed();
+    let is_clear = |paired: &Paired| paired.rises(margin) && (!is_first || paired.is_large_rise(margin));
+
+    if is_clear(&worse) {
         Judgement::Differs(Effect::Worse)
-    } else if is_clear(&better, old, new) {
+    } else if is_clear(&better) {
         Judgement::Differs(Effect::Better)
-    } else if may_be_worse(base, head, floor) || is_first && mean(better.iter().copied()) > 0.0 {
-        Judgement::Open(mean(worse.iter().copied()) > 0.0)
+    } else if may_be_worse(base, head, floor) || is_first && better.seems_to_rise(margin) {
+        Judgement::Open(worse.seems_to_rise(margin))
     } else {
         Judgement::Same
     }
@@ -186,13 +178,7 @@ pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> J
 
 /// Whether the seeds so far leave it open that `head` is worse than `base`.
 pub(super) fn may_be_worse(base: &[f64], head: &[f64], floor: f64) -> bool {
-    let excess = excess(head, base, floor);
-    Interval::of(&excess, LEVELS.1).map_or(excess[0], |interval| interval.high) > 0.0
-}
-
-/// For each seed, by how much `more` exceeds `less` beyond what counts as the same.
-fn excess(more: &[f64], less: &[f64], floor: f64) -> Vec<f64> {
-    more.iter().zip(less).map(|(more, less)| more - (1.0 + MARGIN) * less - floor).collect()
+    Paired::new(base, head).may_rise(Margin { absolute: floor, level: Margin::REVIEW_CLEARS, ..Margin::REVIEW })
 }
 
 #[cfg(test)]

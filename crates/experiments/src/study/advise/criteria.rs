@@ -13,17 +13,14 @@ use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::{Attention, Metric};
 use sim_core::results::Verdict;
-use sim_core::stats::Welford;
 
 use super::checks::{CheckRule, Status};
 use super::report::{CheckResult, Reason, Shift};
 use super::runner::{Runner, mean};
 use super::{INDIFFERENCE, evaded_faults, release_promotion_check};
+use crate::paired::{Margin, Paired};
 use crate::study::{Limit, Plan};
 
-/// A metric that rises by this fraction of its baseline counts as worse, even if there are too few replications for
-/// statistical significance.
-const LARGE: f64 = 0.25;
 /// The ranking weight of the harm that the goal measures. It is large enough to outweigh all other kinds of remaining
 /// harm together.
 const GOAL_WEIGHT: u32 = 100;
@@ -346,12 +343,8 @@ fn is_unprocessed(metric: &Metric) -> bool {
 
 /// Whether a quantity that should be low is higher in `after` than in the paired replications `before`.
 ///
-/// A large increase counts, including any from zero. A smaller one must exceed two standard errors.
+/// A large increase counts, including any from zero. A smaller one must be significant.
 pub(super) fn increases(before: &[f64], after: &[f64]) -> bool {
-    let pairs = before.iter().zip(after).map(|(before, after)| after - before);
-    let differences: Welford = pairs.filter(|difference| !difference.is_nan()).collect();
-    let increase = differences.mean();
-    let base = mean(before);
-    let is_significant = differences.standard_error().is_some_and(|error| increase > 2.0 * error);
-    increase > LARGE * base || (increase > INDIFFERENCE * base && is_significant)
+    let paired = Paired::new(before, after);
+    paired.is_large_rise(Margin::ADVISE) || paired.rises(Margin::ADVISE)
 }
