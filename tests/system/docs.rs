@@ -187,20 +187,22 @@ fn run_page(path: &str) {
         support::skip("pandas is not installed");
         examples.retain(|example| !is_python(example));
     }
+
+    let mut mismatches = Vec::new();
     for Example { command, output, exit_code } in examples {
         let mut shell = Command::new("sh");
         shell.arg("-c").arg(format!("exec 2>&1; {command}")).current_dir(&scratch.0).stdin(Stdio::null());
         let result = shell.env("PATH", &search_path).env("COLUMNS", "100").env("NO_COLOR", "1").output().unwrap();
         let actual = String::from_utf8(result.stdout).unwrap();
-        assert_eq!(result.status.code(), Some(exit_code), "{path}: {command}\n{actual}");
+
         let mut remaining = actual.lines().map(collapse);
-        for line in output {
-            assert!(
-                remaining.any(|printed| printed == line),
-                "{path}: {command}\ndoes not print\n{line}\nin\n{actual}"
-            );
+        if result.status.code() != Some(exit_code) {
+            mismatches.push(format!("{path}: {command}\nends with {}, not {exit_code}\n{actual}", result.status));
+        } else if let Some(line) = output.iter().find(|line| !remaining.any(|printed| printed == **line)) {
+            mismatches.push(format!("{path}: {command}\ndoes not print\n{line}\nin\n{actual}"));
         }
     }
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
 #[test]
