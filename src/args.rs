@@ -194,7 +194,7 @@ pub(crate) struct RunArgs {
     /// Number of independent replications (overrides the scenario); `auto` adds them until the checks are decided
     #[arg(help_heading = RUNS, long, value_name = "N|auto")]
     pub(crate) reps: Option<Repetitions>,
-    /// With --reps auto: maximum number of replications [default: 200]
+    /// With --reps auto: maximum number of replications [default: 200, or 1000 with random faults]
     #[arg(help_heading = RUNS, long, value_name = "N", requires = "reps", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: Option<u32>,
     /// Simulated time, such as 90s or 1h30min (overrides the scenario)

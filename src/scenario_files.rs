@@ -35,7 +35,7 @@ pub(crate) fn below(folder: &Path, is_wanted: &dyn Fn(&Path) -> bool) -> anyhow:
 /// reported.
 pub(crate) fn is_ron(path: &Path, is_wanted: fn(&str) -> bool) -> bool {
     let read = || Source::read_as_written(&path.to_string_lossy(), &[]).ok();
-    path.extension().is_some_and(|extension| extension == "ron")
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("ron"))
         && (path.is_file() || !path.exists())
         && read().is_none_or(|source| is_wanted(source.text()))
 }

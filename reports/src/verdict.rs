@@ -40,9 +40,10 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
         ConditionKind::Overload => "messages pile up",
         ConditionKind::SteadyState => "steady state violated",
         ConditionKind::Abort => "aborted by the guard",
-        ConditionKind::NoEffect => "a fault or action did not act",
+        ConditionKind::NoEffect => "a fault, action or peak had no effect",
         ConditionKind::Gap => "depends on something that is not modelled",
         ConditionKind::Calibration => "the scenario does not match its recording",
+        ConditionKind::Chance => "a random fault had too few draws",
         ConditionKind::Unknown => "depends on an unknown",
         _ => "the run was stopped early",
     }
@@ -59,6 +60,10 @@ pub(crate) fn requirement(results: &Results, Condition { kind, harm, subject, ..
         ConditionKind::Overload => format!("the messages of {subject} do not pile up"),
         ConditionKind::SteadyState => format!("the steady state {subject} holds"),
         ConditionKind::Abort => "the guard does not abort the experiment".to_owned(),
+        ConditionKind::Chance => format!("the random fault {subject} has enough draws"),
+        ConditionKind::NoEffect if results.figure("workload", subject, "requests").is_some() => {
+            format!("the run includes the peak of {subject}")
+        }
         ConditionKind::NoEffect => {
             let missed = results.missed().into_iter().find(|missed| missed.name == *subject);
             format!("the {} {subject} hits its target", missed.as_ref().map_or("fault", |missed| &missed.kind))

@@ -38,6 +38,8 @@ pub enum ConditionKind {
     Incomplete,
     /// The verdict changes within the range of an unknown.
     Unknown,
+    /// A random fault has had too few draws, or has never hit some kind of victim.
+    Chance,
 }
 
 impl ConditionKind {
@@ -52,6 +54,7 @@ impl ConditionKind {
         ConditionKind::Calibration,
         ConditionKind::Incomplete,
         ConditionKind::Unknown,
+        ConditionKind::Chance,
     ];
 
     /// The identifier in machine-readable output, such as "no_effect".
@@ -66,6 +69,7 @@ impl ConditionKind {
             ConditionKind::Calibration => "calibration",
             ConditionKind::Incomplete => "incomplete",
             ConditionKind::Unknown => "unknown",
+            ConditionKind::Chance => "chance",
         }
     }
 
@@ -74,7 +78,11 @@ impl ConditionKind {
     pub const fn concerns_scenario(self) -> bool {
         matches!(
             self,
-            ConditionKind::NoEffect | ConditionKind::Gap | ConditionKind::Calibration | ConditionKind::Unknown
+            ConditionKind::NoEffect
+                | ConditionKind::Gap
+                | ConditionKind::Calibration
+                | ConditionKind::Unknown
+                | ConditionKind::Chance
         )
     }
 }

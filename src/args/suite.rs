@@ -38,9 +38,9 @@ pub(crate) struct TestArgs {
     /// Allowed relative difference of each number from its snapshot
     #[arg(help_heading = SNAPSHOTS, long, value_name = "PERCENT", default_value = "5%")]
     pub(crate) tolerance: Ratio,
-    /// Maximum number of replications that a test gets to decide its checks
-    #[arg(help_heading = WORK, long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) cap: u32,
+    /// Maximum number of replications of a test [default: 200, or 1000 with random faults]
+    #[arg(help_heading = WORK, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) cap: Option<u32>,
     /// Run the tests again whenever one of their files changes
     #[arg(help_heading = WORK, long, conflicts_with_all = ["update", "github_summary"])]
     pub(crate) watch: bool,

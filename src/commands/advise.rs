@@ -95,6 +95,9 @@ fn advise_until(
                 "The change that `gameday advise` ranked first.",
             )?;
             console.note(&format!("Saved   {}", path.display()));
+            if outcome.verdict != sim_core::results::Verdict::Pass {
+                console.warning("the saved change is not shown to pass; decide it with `gameday test`");
+            }
         }
         let command = shell_command::suggested("run", &args.file, &overrides);
         console

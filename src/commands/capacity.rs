@@ -73,13 +73,13 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     }
     match (&args.save, capacity.sizing.as_ref().filter(|sizing| sizing.is_confirmed)) {
         (Some(path), Some(sizing)) => {
-            let changed =
-                gameday_analysis::load(&args.file, &[&overrides[..], &sizing.load, &sizing.set].concat())?.text;
+            let all = [&overrides[..], &sizing.load, &sizing.set, &evidence(&capacity)].concat();
+            let changed = gameday_analysis::load(&args.file, &all)?.text;
             extension_file::save(
                 path,
                 (&args.file, &overrides),
                 &changed,
-                "The sizes that `gameday capacity` found, and their load.",
+                "The sizes that `gameday capacity` found, with their load and the replications that confirmed them.",
             )?;
             console.note(&format!("Saved   {}", path.display()));
         }
@@ -87,6 +87,14 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
         (None, _) => {}
     }
     Ok(conclude(&capacity, (args, &overrides), &place, console))
+}
+
+/// The overrides that give a saved answer the checks, the seed and the replications that confirmed it. The cheapest
+/// sizes pass narrowly, so other seeds may not decide the checks.
+fn evidence(capacity: &Capacity) -> Vec<String> {
+    let Some(run) = &capacity.recommended else { return Vec::new() };
+    let is_evidence = |set: &&String| ["expect", "seed="].iter().any(|path| set.starts_with(path));
+    run.set.iter().filter(is_evidence).cloned().chain([format!("replications={}", run.replications)]).collect()
 }
 
 fn with_options(mut question: Question, args: &CapacityArgs) -> Question {

@@ -30,11 +30,6 @@ use crate::results_folder::{Folder, Kind};
 use crate::stored_results::data_files;
 use crate::{browser, export, interrupt, shell_command, threads};
 
-/// The default for `--cap`.
-const DEFAULT_CAP: u32 = 200;
-/// With `--reps auto`, an undecided run is repeated with this many times the replications.
-pub(super) const REPLICATION_GROWTH: u32 = 4;
-
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
     anyhow::ensure!(
@@ -84,10 +79,11 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let written = files::write(folder, args, &finished, stop);
     let written_for_ci = ci::write(args, run);
     printed?;
-    if assessment.needs_replications() && args.reps != Some(Repetitions::Auto) && !run.interrupted {
-        console.note("more replications may decide the verdict: add --reps auto");
-    } else if assessment.needs_confirmation() {
-        console.note("a check passed on a single value, which may be luck: confirm it with --reps auto");
+    let remedy = if args.reps == Some(Repetitions::Auto) { "raise --cap" } else { "add --reps auto" };
+    if assessment.needs_replications() && !run.interrupted {
+        console.note(&format!("more replications may decide the verdict: {remedy}"));
+    } else if assessment.needs_confirmation() && !run.interrupted {
+        console.note(&format!("this verdict rests on few draws, and may be luck: to confirm it, {remedy}"));
     }
     if Path::new(&args.file).is_file() {
         note_experiments(args, console);
@@ -236,16 +232,15 @@ fn simulate_until_decided(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<Report> {
-    let cap = if args.reps == Some(Repetitions::Auto) { args.cap.unwrap_or(DEFAULT_CAP) } else { 0 };
     loop {
         let report = simulate(loaded, args.threads, args.progress, console, stop)?;
-        let replications = &mut loaded.scenario.replications;
-        let is_open = report.assessment.needs_replications() || report.assessment.needs_confirmation();
-        if report.run.interrupted || *replications >= cap || !is_open {
+        let may_add = args.reps == Some(Repetitions::Auto) && !report.run.interrupted;
+        let Some(replications) = report.assessment.next_replications(args.cap).filter(|_| may_add) else {
             return Ok(report);
-        }
-        *replications = cap.min(REPLICATION_GROWTH * *replications);
-        console.note(&format!("a check needs more evidence; running {replications} replications"));
+        };
+
+        loaded.scenario.replications = replications;
+        console.note(&format!("the verdict needs more evidence; running {replications} replications"));
     }
 }
 

@@ -99,9 +99,12 @@ impl Session<'_> {
         let outcomes = tests.iter().zip(&judged).map(|(test, judged)| self.outcome(test, judged.as_ref(), updates));
         let suite = Suite::new(outcomes.collect::<anyhow::Result<_>>()?, found.bases);
         self.report(&suite, cells)?;
+        if judged.iter().flatten().any(|judged| judged.assessment.needs_replications()) {
+            console.note("more replications may decide an inconclusive test: raise --cap");
+        }
         let has = |status: Status| suite.tests.iter().any(|test| test.status == status);
         Ok(match FailOn::AnythingButPass.exit(suite.verdict, Exit::CheckFailed) {
-            _ if is_invalid => Exit::Invalid,
+            _ if has(Status::Invalid) => Exit::Invalid,
             Exit::CheckFailed if !has(Status::Fail) && !has(Status::Inconclusive) => Exit::Regression,
             exit => exit,
         })
@@ -130,6 +133,11 @@ impl Session<'_> {
         if let Some(errors) = test.subject.errors() {
             outcome.status = Status::Invalid;
             outcome.reasons = errors.0.iter().map(|error| error.message.clone()).collect();
+            return Ok(outcome);
+        }
+        if let Some(error) = judged.and_then(|judged| judged.error.clone()) {
+            outcome.status = Status::Invalid;
+            outcome.reasons = vec![error];
             return Ok(outcome);
         }
         outcome.changes = snapshot::differences(test, recorded.as_deref(), self.args)?;

@@ -24,17 +24,21 @@ const SUITES: [(&str, u64); 7] = [
 /// One in this many cases of a list is a small case, which every run includes.
 pub const SMALL_CASE_ONE_IN: usize = 100;
 
-/// Whether `GAMEDAY_FULL` or `GAMEDAY_SAMPLE` selects this `case` of `suite`.
-pub fn includes(suite: &str, case: &str) -> bool {
-    let parts = parts_of(suite).expect("the suite is listed");
-
+/// Whether `GAMEDAY_FULL` selects all of `suite`.
+pub fn is_full(suite: &str) -> bool {
     let full = std::env::var("GAMEDAY_FULL").unwrap_or_default();
     let full: Vec<&str> = full.split_terminator(',').collect();
     for name in &full {
         let names = SUITES.map(|(name, _)| name).join(", ");
         assert!(*name == "all" || parts_of(name).is_some(), "GAMEDAY_FULL takes `all`, or a list of: {names}");
     }
-    if full.contains(&"all") || full.contains(&suite) {
+    full.contains(&"all") || full.contains(&suite)
+}
+
+/// Whether `GAMEDAY_FULL` or `GAMEDAY_SAMPLE` selects this `case` of `suite`.
+pub fn includes(suite: &str, case: &str) -> bool {
+    let parts = parts_of(suite).expect("the suite is listed");
+    if is_full(suite) {
         return true;
     }
 

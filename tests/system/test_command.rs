@@ -59,7 +59,7 @@ fn anything_but_a_pass_fails_and_no_test_stops_the_others() {
     for (text, code, line) in [
         (with("expect: Remove"), 99, "INCONCLUSIVE  other.ron"),
         (with(r#"faults: [(what: Errors("50%"), when: At("10s"))]"#), 99, "FAIL  other.ron"),
-        (with(script), 99, "the autoscaler script"),
+        (with(script), 3, "the autoscaler script"),
         (with("seed: -1"), 3, "INVALID  other.ron"),
         ("Scenario(name: ".to_owned(), 3, "INVALID  other.ron"),
     ] {

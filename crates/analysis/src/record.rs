@@ -78,6 +78,13 @@ impl RunRecord {
         RunRecord { cell, evidence: Some(Arc::new(Evidence::incomplete(reason.to_owned()))) }
     }
 
+    /// The record of a replication that ended with an `error` in its input.
+    pub fn invalid(error: &str) -> RunRecord {
+        let mut evidence = Evidence::incomplete(error.to_owned());
+        evidence.is_invalid = true;
+        RunRecord { evidence: Some(Arc::new(evidence)), ..RunRecord::failed(error) }
+    }
+
     /// Serialises the record as lines of text with a checksum. [`Cell`] reads the metrics from the same text.
     pub fn to_text(&self) -> String {
         let line = |evidence: &Evidence| format!("{EVIDENCE}{}\n", evidence.to_json());

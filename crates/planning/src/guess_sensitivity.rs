@@ -1,7 +1,7 @@
 //! Finds how wrong each value marked `// guess` can be before the capacity result changes.
 
 use gameday_analysis::Template;
-use gameday_analysis::assessment::break_even;
+use gameday_analysis::assessment::range_search::{Influence, influence};
 use gameday_spec::text::Source;
 use gameday_syntax::guess::MarkedLines;
 use gameday_syntax::tree::Item;
@@ -54,14 +54,12 @@ pub(crate) fn vary(
         let mut is_varied = false;
         let outcomes = [(passing, true)].into_iter().chain(failing.map(|point| (point, false)));
         for ((point, is_worse), is_larger) in outcomes.flat_map(|outcome| [(outcome, true), (outcome, false)]) {
-            // The search starts at the end of the range, so a guess without influence costs one trial.
             let turns_at =
                 |index: usize| turns(if is_larger { FACTORS[index] } else { 1.0 / FACTORS[index] }, point, !is_worse);
-            let mut ends = (1..FACTORS.len()).rev().map(|index| Ok(turns_at(index)?.map(|own| (index, own))));
-            let Some((end, does_turn)) = ends.find_map(Result::transpose).transpose()? else { continue };
-            is_varied = true;
-            if does_turn {
-                let factor = FACTORS[1 + break_even(end, |index| Ok(turns_at(index)? == Some(true)))?];
+            let result = influence(FACTORS.len() - 1, turns_at)?;
+            is_varied |= result != Influence::Untested;
+            if let Influence::ChangesAfter(step) = result {
+                let factor = FACTORS[step + 1];
                 let (line, text, factor_percent) = (guess.line, guess.text.clone(), (100.0 * factor).round() as u32);
                 found.decisive.push(GuessEffect { line, text, is_doubled: is_larger, is_worse, factor_percent });
                 break;

@@ -102,7 +102,11 @@ impl StoredRun {
                 as u64,
             violated: assessment.conditions().iter().filter(is_violated).count() as u64,
             // A drawn fault may find no target, which the scope of the search reports.
-            gaps: assessment.doubts().filter(|own| own.kind != ConditionKind::NoEffect).cloned().collect(),
+            gaps: assessment
+                .doubts()
+                .filter(|own| !matches!(own.kind, ConditionKind::NoEffect | ConditionKind::Chance))
+                .cloned()
+                .collect(),
             incidents: evidence.incidents.iter().map(Incident::from_record).collect(),
             summary: self.summary,
         };

@@ -121,6 +121,9 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
         (Verdict::Inconclusive, Some(own)) if own.kind == ConditionKind::NoEffect => {
             (format!("Correct the timing or the settings of {}: {}.", own.subject, own.help), None)
         }
+        (Verdict::Inconclusive, Some(condition)) if condition.kind == ConditionKind::Chance => {
+            step("Add replications until the faults have had enough draws:", "run", " --reps auto")
+        }
         (Verdict::Inconclusive, Some(condition)) => (format!("{}.", format::capitalised(&condition.help)), None),
         _ if results.checks.iter().any(is_undecided) => {
             step("Add replications until the verdict is clear:", "run", " --reps auto")

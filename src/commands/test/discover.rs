@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use gameday_analysis::built_in;
 use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
+use gameday_spec::schema::{Scenario, Workload};
 use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_scenario};
 use gameday_syntax::tree::Item;
+use models::spec::Arrivals;
+use models::traffic::Profile;
 use rayon::prelude::*;
 
 use super::omissions;
@@ -121,11 +123,23 @@ fn identity(file: &Path) -> PathBuf {
 fn has_own_tests(source: &Source, is_named: bool) -> bool {
     let first = source.combinations().remove(0);
     let flat = source.clone().set_all(&first.overrides()).ok();
-    flat.and_then(|flat| Item::parse(&flat).ok()).is_some_and(|root| {
-        let has_events = ["faults", "releases", "actions"].iter().any(|field| !root.all(field).is_empty());
+    let tests_load =
+        || flat.iter().filter_map(|flat| Scenario::from_source(flat).ok()).any(|scenario| tests_load(&scenario));
+    flat.as_ref().and_then(|flat| Item::parse(flat).ok()).is_some_and(|root| {
+        let has_events = ["faults", "releases", "actions", "pipelines"].iter().any(|field| !root.all(field).is_empty());
         ["name", "duration", "services", "workloads"].iter().all(|field| root.get(field).is_some())
-            && (is_named || has_events || first.names().next().is_some())
+            && (is_named || has_events || first.names().next().is_some() || tests_load())
     })
+}
+
+/// Whether a scenario has checks, and a load that changes.
+fn tests_load(scenario: &Scenario) -> bool {
+    let changes = |workload: &Workload| {
+        !matches!(workload.rate, None | Some(Profile::Constant(_)))
+            || !matches!(workload.arrivals, Arrivals::Poisson(_) | Arrivals::Deterministic(_))
+    };
+    let has_checks = !scenario.expect.is_empty() || !scenario.steady_state.is_empty();
+    has_checks && scenario.workloads.values().any(changes)
 }
 
 fn tests_of(file: &Path, source: Result<Source, Diagnostics>) -> Vec<Test> {

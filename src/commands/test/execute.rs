@@ -11,7 +11,6 @@ use scripting::Failure;
 
 use super::discover::Test;
 use super::prepared::Prepared;
-use crate::commands::run::REPLICATION_GROWTH;
 use crate::study::{Cells, cell_files};
 
 /// The stored runs that no test has used are deleted once there are more than this many.
@@ -22,6 +21,8 @@ pub(super) struct Judged {
     pub(super) assessment: Assessment,
     /// The replications that the scenario itself asks for.
     pub(super) records: Vec<RunRecord>,
+    /// The error of a script, or of other input that turned out to be invalid during a replication.
+    pub(super) error: Option<String>,
 }
 
 struct Running<'a> {
@@ -44,7 +45,7 @@ impl Running<'_> {
 /// `None` if `stop` was set.
 pub(super) fn judge(
     tests: &[Test],
-    cap: u32,
+    cap: Option<u32>,
     cells: &Cells,
     progress: &dyn Progress,
     stop: &AtomicBool,
@@ -67,10 +68,10 @@ pub(super) fn judge(
             let simulate = || {
                 let loaded = match scenario.loaded() {
                     Ok(loaded) => loaded,
-                    Err(errors) => return Some(RunRecord::failed(&errors.0[0].message)),
+                    Err(errors) => return Some(RunRecord::invalid(&errors.0[0].message)),
                 };
                 let record = Failure::catch(|| record::simulate(loaded, replication, None, progress, stop));
-                record.unwrap_or_else(|failure| Some(RunRecord::failed(&failure.to_string())))
+                record.unwrap_or_else(|failure| Some(RunRecord::invalid(&failure.to_string())))
             };
             once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
         };
@@ -81,17 +82,16 @@ pub(super) fn judge(
         let advanced: BTreeSet<usize> = jobs.iter().map(|(index, _)| *index).collect();
         for index in advanced {
             let own = &mut all[index];
-            let assessment = own.assess();
-            if own.wanted < cap && (assessment.needs_replications() || assessment.needs_confirmation()) {
-                own.wanted = cap.min(REPLICATION_GROWTH * own.wanted);
-            }
+            own.wanted = own.assess().next_replications(cap).unwrap_or(own.wanted);
         }
     }
     delete_unused(cells, &all.iter().map(|own| own.scenario.fingerprint()).collect());
     let mut judged = all.into_iter().map(|mut own| {
         let assessment = own.assess();
+        let mut evidence = own.records.iter().filter_map(|record| record.evidence.as_deref());
+        let error = evidence.find(|evidence| evidence.is_invalid).and_then(|evidence| evidence.incomplete.clone());
         own.records.truncate(own.scenario.summary.replications as usize);
-        Judged { assessment, records: own.records }
+        Judged { assessment, records: own.records, error }
     });
     Ok(Some(tests.iter().map(|test| test.subject.valid().and_then(|_| judged.next())).collect()))
 }

@@ -31,7 +31,7 @@ const METRICS: [(&str, &str); 5] = [
 ];
 
 /// The snapshot of a test that has run.
-pub(super) fn text(Judged { assessment, records }: &Judged) -> String {
+pub(super) fn text(Judged { assessment, records, .. }: &Judged) -> String {
     let mut verdicts = vec![("verdict".to_owned(), assessment.verdict().label().to_owned())];
     for check in assessment.check_results() {
         verdicts.push((format!("check {}", reports::suite::requirement(&check)), check.verdict.label().to_owned()));

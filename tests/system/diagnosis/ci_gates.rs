@@ -43,8 +43,8 @@ fn gate(scratch: &Scratch, arguments: &[&str]) -> Value {
 
 #[test]
 fn an_outage_fails_its_slo_check() {
-    for name in ["slo-gate", "outage", "zone"] {
-        let junit = reports::junit::text(&run(name, &[]), true);
+    for (name, overrides) in [("slo-gate", &[][..]), ("outage", &[]), ("zone", &["faults[0].target=(zone: 0)"])] {
+        let junit = reports::junit::text(&run(name, overrides), true);
         assert!(junit.contains("<failure type=\"check\"") && !junit.contains("<skipped"), "{name}: {junit}");
     }
     let scratch = pull_request("outage", &[]);

@@ -121,7 +121,7 @@ fn scenario(case: Case, (load, more): (&str, &str), seed: usize, is_harmed: bool
             }},
             workloads: {{
                 "users": (to: "front/get", {load}, keys: Uniform(keys: 1000), prompt: (mean: 50), output: (mean: 5)),
-                "monitor": (to: "status/get", rate: "1/s"),
+                "monitor": (to: "status/get", rate: "2/s"),
                 {more}
             }},
             expect: [(metric: "monitor.error_rate", below: "1%")],

@@ -123,7 +123,7 @@ fn a_model_that_rejects_prompts_does_not_pass() {
         workloads: {"users": (to: "chat/ask", rate: "1/s", prompt: (mean: 500), output: (mean: 5))}"#,
     );
     assert_fails(&scratch, "", "are rejected as invalid");
-    assert_eq!(run(&scratch, "--set components.model.max_model_len=16000").0, "pass");
+    assert_eq!(run(&scratch, "--set components.model.max_model_len=16000 --reps auto").0, "pass");
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn few_requests_do_not_show_that_random_errors_are_rare() {
         "few",
         r#"services: {"web": (endpoints: {"get": [Work("5ms")]})}, workloads: {"users": (to: "web/get", rate: "0.1/s")}"#,
     );
-    assert_eq!(run(&scratch, "").0, "pass");
+    assert_eq!(run(&scratch, "").0, "inconclusive");
     for seed in 1..=6 {
         assert_ne!(run(&scratch, &format!("--set services.web.error_rate=3% --seed {seed}")).0, "pass");
     }

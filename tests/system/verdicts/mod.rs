@@ -1,9 +1,12 @@
 //! Tests that all commands give the verdict of the one assessment, and that a pass needs evidence.
 
+mod bad_input;
+mod chance;
 mod conditions;
 mod gates;
 mod generated;
 mod hidden_outages;
+mod known_truth;
 mod recommendations;
 mod releases;
 mod unknowns;

@@ -40,7 +40,7 @@ fn run(scratch: &Scratch, options: &str) -> (String, String) {
 fn a_run_is_decided_only_if_it_is_across_the_ranges() {
     let scratch = scratch("host", HOST);
     let at = |rate: u32| run(&scratch, &format!("--set workloads.users.rate={rate}/s"));
-    assert_eq!(at(5), ("pass".to_owned(), String::new()));
+    assert_eq!(run(&scratch, "--set workloads.users.rate=5/s --duration 5min"), ("pass".to_owned(), String::new()));
     assert_eq!(at(400), ("fail".to_owned(), String::new()));
     let message = "the checks hold if the number of cores of the host is at least 3, and it may be 1";
     assert_eq!(at(56), ("inconclusive".to_owned(), message.to_owned()));

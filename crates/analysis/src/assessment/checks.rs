@@ -7,10 +7,11 @@
 //! that range.
 //!
 //! A fault or an incident widens the range, although the variation that it causes is not sampling noise. In a run with
-//! a fault or an incident, a check therefore fails if its observed value misses the limit. The exception is a latency
-//! check on a queue under constant load, because the random busy periods of such a queue are sampling noise.
+//! a fault or an incident, a check therefore fails if its observed value misses the limit. If chance can explain that,
+//! more replications can overturn it. The random busy periods of an undisturbed system are only sampling noise.
 //!
-//! If a check requires a count below 1, the count must be zero in every replication, not only on average.
+//! A count that must be below 1, a percentage that must be 100%, and a maximum must meet their limit in every
+//! replication, not only on average.
 //!
 //! A check on the latency of successful requests fails if it leaves out too much of the demand.
 //!
@@ -21,28 +22,27 @@
 
 use gameday_spec::schema::During;
 use indexmap::IndexMap;
+use sim_core::digits::grouped;
 use sim_core::results::{Check, Verdict};
 use sim_core::stats::{Interval, mean};
 
+use super::check_estimates::{self, Chance, CheckEstimate, requests_to_decide};
 use super::{AssessedCheck, CheckId, Evidence};
 use crate::metrics::alerts::AlertSample;
 use crate::metrics::check_samples::{CheckSample, Observation, Rule};
-use crate::metrics::confidence_intervals::latency::PackedBatch;
-use crate::metrics::confidence_intervals::{self, Estimate, Support};
+use crate::metrics::confidence_intervals::Support;
+use crate::metrics::confidence_intervals::share::Share;
 use crate::metrics::{LEVEL, PROBABILITY};
 
-const FEW_BUSY_PERIODS_FOR_SLO: &str = "latency is near the threshold, and the run has too few independent busy periods \
-                                        to show how often it is exceeded; use a longer run or more replications";
 const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
                           longer run or more replications";
 const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
 
-pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
+pub(super) fn assess(replications: &[&Evidence], chance: &Chance<'_>) -> Vec<AssessedCheck> {
     let mut checks = violated_guarantees(replications);
-    let is_steady = replications.iter().all(|evidence| evidence.is_steady);
     for index in 0..replications[0].checks.len() {
         let samples: Vec<&CheckSample> = replications.iter().filter_map(|own| own.checks.get(index)).collect();
-        checks.push(check(index, &samples, is_steady));
+        checks.push(check(index, &samples, chance));
     }
     checks
 }
@@ -72,17 +72,19 @@ fn violated_guarantees(replications: &[&Evidence]) -> Vec<AssessedCheck> {
         is_certain: true,
         expects_harm: false,
         is_single_value: false,
+        may_be_unlucky: false,
+        growth: None,
     };
     by_store.into_iter().map(check).collect()
 }
 
-/// Judges one check from its sample in each replication. `is_steady` says that all incidents are random busy periods.
-fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedCheck {
+/// Judges one check from its sample in each replication.
+fn check(index: usize, samples: &[&CheckSample], chance: &Chance<'_>) -> AssessedCheck {
     let rule = &samples[0].rule;
     let values: Vec<f64> = samples.iter().filter_map(|sample| sample.observation.value()).collect();
-    let estimate = estimate(samples, &values);
-    let (verdict, reason) = match estimate {
-        Some(estimate) => judge(samples, &values, estimate, is_steady),
+    let found = check_estimates::estimate(samples, &values, chance);
+    let (verdict, reason) = match &found {
+        Some(found) => judge(samples, &values, found, chance.is_steady),
         None if samples.iter().all(|sample| sample.observation == Observation::EmptyWindow) => {
             let help = match rule.during {
                 During::Recovered(_) => "give the faults a `lasts` that ends early enough, or lengthen the run",
@@ -95,15 +97,22 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
         }
         None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
     };
+    let is_unlucky =
+        verdict == Verdict::Fail && found.as_ref().is_some_and(|found| may_be_unlucky(samples, found, chance));
+    // Without any bad request, the number of requests that a pass needs is known.
+    let spotless = found.as_ref().and_then(|found| found.share).filter(|share| [0.0, 100.0].contains(&share.percent));
+    let growth = spotless.and_then(|share| Some(requests_to_decide(samples[0], share)? as f64 / share.requests));
+
     let alerts: Vec<&AlertSample> = samples.iter().filter_map(|sample| sample.alerts.as_ref()).collect();
     let is_open = verdict != Verdict::Fail && !alerts.is_empty();
     let objection = is_open.then(|| AlertSample::objection(&alerts, (rule.above, rule.below), &values)).flatten();
     // Omit an unreliable value of an alerting check. The value itself may meet the limit, which would mislead readers.
-    let estimate = estimate.filter(|_| objection.is_none());
+    let estimate = found.map(|found| found.estimate).filter(|_| objection.is_none());
     let survivors = survivors(samples).filter(|_| verdict != Verdict::Fail);
     let survivor_margin = survivors.as_ref().map(|(margin, _)| *margin);
     let (verdict, reason) =
         objection.or(survivors.map(|(_, reason)| (Verdict::Fail, reason))).unwrap_or((verdict, reason));
+
     let (low, high) = estimate.and_then(|estimate| estimate.interval()).unzip();
     let value = estimate.map(|estimate| estimate.value);
     let margin = value.and_then(|value| rule.margin(value));
@@ -116,6 +125,10 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
         }
         Verdict::Inconclusive => value.is_none() || has_unmeasured_time(samples),
     };
+    // An interval cannot cover the draws that a fault has not made.
+    let is_covered = rule.during == During::BeforeFaults || !chance.faults.is_uneven() || chance.faults.is_complete();
+    let (low, high) = low.zip(high).filter(|_| is_covered).unzip();
+
     let Rule { figure, demand, during, unit, name, .. } = rule.clone();
     AssessedCheck {
         id: CheckId::Expect(index),
@@ -125,43 +138,48 @@ fn check(index: usize, samples: &[&CheckSample], is_steady: bool) -> AssessedChe
         margin: survivor_margin.or(margin),
         is_certain,
         expects_harm: rule.expects_harm,
-        is_single_value: samples.len() == 1 && estimate.is_some_and(|estimate| estimate.support == Support::Value),
+        is_single_value: samples.len() == 1
+            && (rule.is_for_each_replication() || estimate.is_some_and(|estimate| estimate.support == Support::Value)),
+        may_be_unlucky: is_unlucky
+            || survivor_margin.is_some() && chance.faults.is_uneven() && !chance.faults.has_enough_draws(),
+        growth,
     }
 }
 
-fn estimate(samples: &[&CheckSample], values: &[f64]) -> Option<Estimate> {
+/// Whether the check fails, but may do so only by bad luck.
+fn may_be_unlucky(samples: &[&CheckSample], found: &CheckEstimate, chance: &Chance<'_>) -> bool {
     let rule = &samples[0].rule;
-    let batches: Vec<f64> = samples[0].batches.iter().map(|value| value.unwrap_or(f64::NAN)).collect();
-    let plain = confidence_intervals::from_values(values, &batches, samples.len(), &rule.unit)?;
-    // Do not pool latencies if the mean is infinite, because that would hide a replication in which nothing succeeded.
-    let is_pooled = rule.at_least.is_none() && plain.value.is_finite();
-    Some(is_pooled.then(|| pooled_latency(samples)).flatten().unwrap_or(plain))
-}
-
-fn pooled_latency(samples: &[&CheckSample]) -> Option<Estimate> {
-    let row = |sample: &&CheckSample| sample.latency.as_ref()?.iter().map(PackedBatch::unpack).collect();
-    samples[0].rule.statistic?.estimate(samples.iter().map(row).collect::<Option<_>>()?)
-}
-
-fn judge(samples: &[&CheckSample], values: &[f64], estimate: Estimate, is_steady: bool) -> (Verdict, String) {
-    let rule = &samples[0].rule;
-    let occurrences = values.iter().filter(|count| **count >= 1.0).count();
-    if rule.is_count && rule.below == Some(1.0) && samples.len() > 1 && occurrences > 0 {
-        return (Verdict::Fail, format!("the count is not zero in {occurrences} of {} replications", samples.len()));
+    let could_pass = |(low, high): (f64, f64)| rule.verdict(low, high) != Verdict::Fail;
+    if rule.is_for_each_replication() || !found.estimate.value.is_finite() {
+        return false;
     }
-    let is_disrupted = samples.iter().any(|sample| sample.is_disrupted);
+
+    if chance.faults.is_uneven() && !chance.faults.has_enough_draws() {
+        true
+    } else if chance.faults.is_random() {
+        could_pass(found.estimate.range) || found.estimate.support == Support::Value && samples.len() == 1
+    } else {
+        found.share.is_some_and(|share| could_pass(share.range()))
+    }
+}
+
+fn judge(samples: &[&CheckSample], values: &[f64], found: &CheckEstimate, is_steady: bool) -> (Verdict, String) {
+    let rule = &samples[0].rule;
+    let estimate = found.estimate;
+
+    let misses = values.iter().filter(|value| rule.verdict(**value, **value) == Verdict::Fail).count();
+    if rule.is_for_each_replication() && misses > 0 {
+        let what = if rule.is_count { "the count is not zero" } else { "the limit is missed" };
+        let reason = format!("{what} in {misses} of {} replications", samples.len());
+        return (Verdict::Fail, if samples.len() > 1 { reason } else { String::new() });
+    }
+
+    let is_disrupted = !is_steady && samples.iter().any(|sample| sample.is_disrupted);
     match rule.verdict(estimate.range.0, estimate.range.1) {
-        Verdict::Inconclusive
-            if rule.verdict(estimate.value, estimate.value) == Verdict::Fail
-                && is_disrupted
-                && !(rule.unit == "ms" && is_steady) =>
-        {
+        Verdict::Inconclusive if rule.verdict(estimate.value, estimate.value) == Verdict::Fail && is_disrupted => {
             (Verdict::Fail, "the observed value misses the limit in a run with a fault or an incident".to_owned())
         }
-        Verdict::Inconclusive => (Verdict::Inconclusive, doubt(estimate.support).to_owned()),
-        Verdict::Pass if (!is_disrupted || is_steady) && may_be_lucky(samples) => {
-            (Verdict::Inconclusive, FEW_BUSY_PERIODS_FOR_SLO.to_owned())
-        }
+        Verdict::Inconclusive => (Verdict::Inconclusive, doubt(samples[0], found)),
         Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),
         Verdict::Pass if rests_on_one_outcome(rule, values) => (Verdict::Inconclusive, ONE_OUTCOME.to_owned()),
         Verdict::Pass if has_unmeasured_time(samples) => {
@@ -191,8 +209,20 @@ fn survivors(samples: &[&CheckSample]) -> Option<(f64, String)> {
 }
 
 /// Explains why a check whose estimated range includes its limit is inconclusive, and how to get a verdict.
-fn doubt(support: Support) -> &'static str {
-    match support {
+fn doubt(sample: &CheckSample, found: &CheckEstimate) -> String {
+    if let Some(share) = found.share
+        && let Some(needed) = requests_to_decide(sample, share)
+    {
+        let bursts = if share.burst >= 2.0 { ", because bad ones can come in bursts" } else { "" };
+        return format!(
+            "too few requests were measured{bursts}: {} of about {} that would decide the check; use a longer run or \
+             more replications",
+            grouped(share.requests as u64),
+            grouped(needed)
+        );
+    }
+
+    let reason = match found.estimate.support {
         Support::Interval | Support::Value => {
             "the confidence interval includes the limit; more replications will narrow it"
         }
@@ -207,24 +237,21 @@ fn doubt(support: Support) -> &'static str {
         Support::FewRequests => {
             "no confidence interval: too few requests were measured; use a longer run or more replications"
         }
-    }
+    };
+    reason.to_owned()
 }
 
-/// Whether a latency SLO may have been met by luck, because no long queue happened to form during the run. Such a run
-/// has few or no slow requests, so the confidence interval for their percentage is too narrow and too low.
-fn may_be_lucky(samples: &[&CheckSample]) -> bool {
-    let Some(limit_ms) = samples[0].rule.within_ms else { return false };
-    pooled_latency(samples).is_some_and(|tail| tail.support == Support::FewBusyPeriods && tail.range.1 > limit_ms)
-}
+/// Whether `count`, a number of failed requests, comes from too few requests to rule out a miss of the limit. A run
+/// without errors has no variance, so its confidence interval cannot show that.
+fn has_few_trials(samples: &[&CheckSample], count: f64) -> bool {
+    let rule = &samples[0].rule;
+    let Some(requests) = check_estimates::requests(samples).filter(|requests| rule.is_count && *requests > 0) else {
+        return false;
+    };
 
-/// Whether the percentage or count `value` comes from too few requests to rule out a miss of the limit. A run without
-/// errors has no variance, so its confidence interval cannot show that.
-fn has_few_trials(samples: &[&CheckSample], value: f64) -> bool {
-    let trials: u64 = samples.iter().filter_map(|sample| sample.trials).sum();
-    let whole = if samples[0].rule.unit == "%" { 100.0 } else { trials as f64 / samples.len() as f64 };
-    let hits = (value / whole * trials as f64).round() as u64;
-    let range = Interval::share(hits.min(trials), trials, LEVEL);
-    range.is_some_and(|range| samples[0].rule.verdict(whole * range.low, whole * range.high) != Verdict::Pass)
+    let per_percent = requests as f64 / samples.len() as f64 / 100.0;
+    let (low, high) = Share::new(count / per_percent, requests).range();
+    rule.verdict(low * per_percent, high * per_percent) != Verdict::Pass
 }
 
 /// Whether a single yes-or-no outcome is too little evidence for the limit on its probability. One rollback shows that
@@ -244,8 +271,15 @@ fn has_unmeasured_time(samples: &[&CheckSample]) -> bool {
 }
 
 impl Rule {
+    /// Whether the limit applies to each replication, rather than to their mean.
+    fn is_for_each_replication(&self) -> bool {
+        self.is_maximum
+            || self.at_least == Some(100.0)
+            || self.is_count && self.below == Some(1.0) && self.above.is_none()
+    }
+
     /// The verdict on a metric whose value is between `low` and `high`.
-    fn verdict(&self, low: f64, high: f64) -> Verdict {
+    pub(super) fn verdict(&self, low: f64, high: f64) -> Verdict {
         // For each limit: whether the whole range meets it, and whether the whole range misses it.
         let sides = [
             self.below.map(|limit| (high < limit, low >= limit)),
@@ -262,7 +296,7 @@ impl Rule {
 
     /// The headroom between `value` and the limit, as a fraction of the limit. For a lower limit on a percentage, it is
     /// the unused fraction of the error budget.
-    fn margin(&self, value: f64) -> Option<f64> {
+    pub(super) fn margin(&self, value: f64) -> Option<f64> {
         let share = |room: f64, of: f64| (room / of.abs().max(1e-9)).clamp(-1e9, 1e9);
         let least = self.at_least.or(self.above);
         let above = least.map(|least| share(value - least, if self.unit == "%" { 100.0 - least } else { least }));

@@ -11,9 +11,14 @@ use sim_core::results::Verdict;
 use sim_core::stats::mean;
 
 use super::evidence::{Evidence, IncidentRecord, whole_seconds};
+use super::gap_exposure::TOO_SHORT;
 use super::hidden_outages::HiddenOutage;
-use super::incident_endings::Ending;
-use super::pile_up::{CERTAIN, MESSAGE_SENSITIVITY, PileUp};
+use super::incident_endings::{DrawnIncident, Ending};
+use super::pile_up::{CERTAIN, LONGEST_BUSY_PERIOD, MESSAGE_SENSITIVITY, PileUp};
+use super::random_faults::{Coverage, are_late_draws};
+
+/// This many replications show whether the busy periods of a steady system recover.
+const BUSY_PERIOD_REPLICATIONS: usize = 16;
 
 /// A condition, with what a search needs to move towards a pass.
 pub(super) struct AssessedCondition {
@@ -22,29 +27,64 @@ pub(super) struct AssessedCondition {
     pub(super) margin: f64,
     /// Whether more replications would not make the condition pass.
     pub(super) is_certain: bool,
+    /// Whether more replications can show a failure to be bad luck.
+    pub(super) may_be_unlucky: bool,
 }
 
 impl From<Condition> for AssessedCondition {
     fn from(condition: Condition) -> AssessedCondition {
-        AssessedCondition { condition, margin: -1.0, is_certain: true }
+        AssessedCondition { condition, margin: -1.0, is_certain: true, may_be_unlucky: false }
     }
 }
 
 /// The conditions of a run, worst first.
-pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
+pub(super) fn assess(replications: &[&Evidence], faults: &Coverage<'_>) -> Vec<AssessedCondition> {
     if let Some(reason) = replications.iter().find_map(|evidence| evidence.incomplete.clone()) {
         return vec![
             Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, reason, String::new()).into(),
         ];
     }
     let mut found = Vec::from_iter(abort(replications));
-    found.extend(incidents(replications));
-    found.extend(hidden_outages(replications, &found));
+    let mut unlucky = Vec::new();
+    for (condition, draw) in incidents(replications) {
+        let is_settled = |draw: DrawnIncident| match draw.fault {
+            Some(_) => faults.has_enough_draws() && replications.len() > 1,
+            None => replications.len() >= BUSY_PERIOD_REPLICATIONS,
+        };
+        if !draw.is_none_or(is_settled) {
+            unlucky.push(condition.clone());
+        }
+        found.push(condition);
+    }
+    let is_unsettled =
+        replications.len() < BUSY_PERIOD_REPLICATIONS && replications.iter().all(|evidence| evidence.is_steady);
+    for condition in hidden_outages(replications, &found) {
+        if is_unsettled && condition.verdict == Verdict::Inconclusive && condition.harm == Some(Harm::Requests) {
+            unlucky.push(condition.clone());
+        }
+        found.push(condition);
+    }
+
     let pile_ups = pile_ups(replications, &found);
     found.extend(steady_states(replications));
     found.extend(missed(replications));
     found.extend(gaps(replications, &found));
-    let mut found: Vec<AssessedCondition> = found.into_iter().map(AssessedCondition::from).collect();
+    for condition in faults.conditions() {
+        let hit_nothing = found.iter().any(|known| {
+            known.kind == ConditionKind::NoEffect
+                && known.subject == condition.subject
+                && known.verdict != Verdict::Pass
+        });
+        if !hit_nothing {
+            found.push(condition);
+        }
+    }
+
+    let assessed = |condition: Condition| {
+        let may_be_unlucky = unlucky.contains(&condition);
+        AssessedCondition { may_be_unlucky, is_certain: !may_be_unlucky, ..condition.into() }
+    };
+    let mut found = Vec::from_iter(found.into_iter().map(assessed));
     found.extend(pile_ups);
     found.order_by_key(|own| (own.condition.verdict == Verdict::Pass, own.condition.verdict != Verdict::Fail));
     found
@@ -60,19 +100,36 @@ fn unless_allowed(is_allowed: bool, condition: Condition) -> Condition {
     if is_allowed { condition.allowed() } else { condition }
 }
 
-fn incidents(replications: &[&Evidence]) -> Vec<Condition> {
+/// The incidents that have not recovered, each with its draw if chance started it.
+fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident>)> {
+    let all = || replications.iter().flat_map(|evidence| &evidence.incidents);
+    // Busy periods can fill one replication by chance. If they are chronic, they fill most.
+    let is_chronic = |incident: &IncidentRecord| incident.ending >= Ending::Chronic;
+    let chronic = replications.iter().filter(|evidence| evidence.incidents.iter().any(is_chronic)).count();
+    let is_open = |incident: &&IncidentRecord| {
+        if incident.ending == Ending::Chronic && incident.draw.is_some() {
+            return 2 * chronic >= replications.len();
+        }
+        incident.ending >= Ending::TooRecent
+            && !(incident.draw.is_some() && all().any(|other| other.is_precedent_of(incident)))
+    };
+
     // For each kind of harm and subject: the worst incident, and the indices of the replications that have one.
     let mut open: IndexMap<(Harm, &str), (&IncidentRecord, Vec<usize>)> = IndexMap::new();
     for (index, evidence) in replications.iter().enumerate() {
-        for incident in evidence.incidents.iter().filter(|incident| incident.ending >= Ending::TooRecent) {
+        for incident in evidence.incidents.iter().filter(is_open) {
             let (worst, indices) = open.entry((incident.harm, &incident.subject)).or_insert((incident, Vec::new()));
-            if (!incident.is_allowed, incident.ending) > (!worst.is_allowed, worst.ending) {
+            let rank = |record: &IncidentRecord| (!record.is_allowed, record.ending, record.draw.is_none());
+            if rank(incident) > rank(worst) {
                 *worst = incident;
             }
             indices.extend((indices.last() != Some(&index)).then_some(index));
         }
     }
-    open.into_values().map(|(worst, indices)| incident(worst, indices.len(), replications.len())).collect()
+
+    open.into_values()
+        .map(|(worst, indices)| (incident(worst, indices.len(), replications.len()), worst.draw))
+        .collect()
 }
 
 fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Condition {
@@ -84,6 +141,11 @@ fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Con
     let (verdict, message, help) = match incident.ending {
         _ if harm.is_permanent() => (Verdict::Fail, format!("{what}: this harm cannot be undone"), accept),
         Ending::Lasting => (Verdict::Fail, format!("{what}: not recovered since {since}"), accept),
+        Ending::Unverified => (
+            Verdict::Inconclusive,
+            format!("{what}: the traffic stops before any good request shows a recovery from the incident at {since}"),
+            format!("keep some traffic until the end of the run or, {accept}"),
+        ),
         Ending::Chronic => (Verdict::Fail, format!("{what}: they fill much of the run, without any fault"), accept),
         _ => (
             Verdict::Inconclusive,
@@ -114,6 +176,17 @@ fn hidden_outages(replications: &[&Evidence], known: &[Condition]) -> Vec<Condit
         };
         let help = worst.missing.clone().unwrap_or_else(|| format!("if that is intended, add `allow: [{allowance}]`"));
         let count = all.chunk_by(|a, b| a.0 == b.0).count();
+        let is_affected = |evidence: &Evidence| {
+            evidence.hidden_outages.iter().any(|outage| (outage.harm, &outage.subject) == (*harm, subject))
+        };
+        // In a steady system, a doubt that few replications raise comes from their random busy periods.
+        let is_steady = *harm == Some(Harm::Requests) && replications.iter().all(|evidence| evidence.is_steady);
+        if is_steady && worst.missing.is_some() && 2 * count < replications.len() {
+            return None;
+        }
+        if all.iter().all(|(_, outage)| outage.needs_time()) && are_late_draws(replications, is_affected) {
+            return None;
+        }
         let message = format!("{message}{}", in_replications(count, replications.len()));
         let mut condition = Condition::new(ConditionKind::Unrecovered, subject, worst.verdict(), message, help);
         condition.harm = *harm;
@@ -139,20 +212,33 @@ fn pile_ups(replications: &[&Evidence], known: &[Condition]) -> Vec<AssessedCond
 fn overload(samples: &[&PileUp]) -> Option<AssessedCondition> {
     let excess = mean(samples.iter().map(|own| own.excess));
     let noise = mean(samples.iter().map(|own| own.noise));
-    let PileUp { harm, subject, .. } = samples.iter().find(|own| own.is_plausible && excess > noise)?;
+    let piles_up = excess > noise && samples.iter().any(|sample| sample.is_plausible);
+    let may_be_lucky = samples.len() < BUSY_PERIOD_REPLICATIONS && samples.iter().any(|sample| sample.lacks_headroom);
+    let PileUp { harm, subject, .. } = samples.first().filter(|_| piles_up || may_be_lucky)?;
+
     let (what, named) = match subject.as_str() {
         "" => ("requests".to_owned(), harm.id().to_owned()),
         _ => (format!("the messages of {subject}"), format!("{subject}.{}", harm.id())),
     };
-    let is_certain = excess > noise * if subject.is_empty() { CERTAIN } else { CERTAIN * MESSAGE_SENSITIVITY };
+    let is_certain =
+        piles_up && excess > noise * if subject.is_empty() { CERTAIN } else { CERTAIN * MESSAGE_SENSITIVITY };
     let (verdict, help) = match is_certain {
         true => (Verdict::Fail, format!("add capacity or, if that is intended, `allow: [Harm({named:?})]`")),
         false => (Verdict::Inconclusive, "use a longer run or more replications".to_owned()),
     };
-    let message = format!("{what} pile up, so a longer run would fail: {excess:.0} more than usual wait at the end");
+    let message = match piles_up {
+        true => format!("{what} pile up, so a longer run would fail: {excess:.0} more than usual wait at the end"),
+        false => format!("{what} may pile up in a longer run, because a service has no spare capacity"),
+    };
     let mut condition = Condition::new(ConditionKind::Overload, subject, verdict, message, help);
     condition.harm = Some(*harm);
-    Some(AssessedCondition { condition, margin: 1.0 - excess / noise, is_certain })
+    let may_be_unlucky = samples.len() == 1 && excess < LONGEST_BUSY_PERIOD * noise;
+    Some(AssessedCondition {
+        condition,
+        margin: (1.0 - excess / noise).min(-f64::MIN_POSITIVE),
+        is_certain,
+        may_be_unlucky,
+    })
 }
 
 fn steady_states(replications: &[&Evidence]) -> Vec<Condition> {
@@ -209,6 +295,9 @@ fn gaps(replications: &[&Evidence], known: &[Condition]) -> Vec<Condition> {
     let mut found = IndexMap::new();
     for gap in replications.iter().flat_map(|evidence| &evidence.gaps) {
         found.entry((gap.kind, &gap.subject)).or_insert(gap);
+    }
+    if are_late_draws(replications, |evidence| evidence.gaps.iter().any(|gap| gap.subject == TOO_SHORT)) {
+        found.retain(|_, gap| gap.subject != TOO_SHORT);
     }
     known.iter().for_each(|condition| _ = found.shift_remove(&(condition.kind, &condition.subject)));
     let conditions = found.into_values().map(|gap| {

@@ -4,11 +4,9 @@
 use gameday_engine::measure::StepMetrics;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Allowance, During, Expect, Workload};
+use gameday_spec::schema::{Allowance, During, Expect};
 use models::component::HarmSignal;
 use models::raft::check::Rule;
-use models::spec::Arrivals;
-use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
@@ -20,8 +18,9 @@ use sim_core::{SimDuration, metric};
 use super::demands::demands_hash;
 use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
-use super::incident_endings::{Ending, Endings};
+use super::incident_endings::{DrawnIncident, Ending, Endings};
 use super::pile_up::PileUp;
+use super::random_faults::{self, FaultDraws};
 use super::unknown_ranges::{HEADLINE, RangeEvidence};
 use crate::metrics::check_samples::{self, CheckSample};
 use crate::metrics::harm::SUBJECT_KIND;
@@ -37,6 +36,8 @@ const PARTS: usize = 10;
 pub struct Evidence {
     /// Why the replication did not reach its end, if it did not.
     pub incomplete: Option<String>,
+    /// Whether the reason is an error in the input, such as a script that fails.
+    pub is_invalid: bool,
     /// The incidents, worst first.
     pub incidents: Vec<IncidentRecord>,
     /// The causes of the worst incident, root cause first, as (where it occurred, description).
@@ -47,8 +48,9 @@ pub struct Evidence {
     /// alternatives only if it is the same.
     pub demands: u64,
     pub(super) checks: Vec<CheckSample>,
-    /// Whether the system is a plain queueing network under constant load, whose only incidents are busy periods.
+    /// Whether nothing disturbs the system, so that its only incidents are random busy periods.
     pub(super) is_steady: bool,
+    pub(super) random_faults: Vec<FaultDraws>,
     /// Each store that violated a consistency guarantee, with a description of the violation.
     pub(super) violations: Vec<(String, String)>,
     pub(super) steady_states: Vec<SteadyStateRecord>,
@@ -80,6 +82,8 @@ pub struct IncidentRecord {
     /// Whether the scenario allows or expects this harm.
     pub is_allowed: bool,
     pub(super) ending: Ending,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) draw: Option<DrawnIncident>,
     /// Whether `subject` is a name that `allow` accepts.
     pub(super) is_nameable: bool,
 }
@@ -135,6 +139,7 @@ impl Evidence {
             size: incident.size(),
             is_allowed: collector.allows(incident.harm(), &incident.subject),
             ending: endings.of(incident),
+            draw: endings.draw(incident),
             is_nameable: incident.kind != "run",
         };
         let worst = metrics::explain(layout, replication, incidents.iter().take(1).cloned().collect());
@@ -146,16 +151,18 @@ impl Evidence {
                 None => layout.scenario.allow.contains(&Allowance::Restarts(outage.subject.clone())),
             };
         }
-        let mut pile_ups = PileUp::measure(layout, replication, values);
+        let mut pile_ups = PileUp::measure(layout, inputs, replication, values);
         pile_ups.retain(|own| !collector.allows(own.harm, &own.subject));
         Evidence {
             incomplete: None,
+            is_invalid: false,
             incidents: incidents.iter().map(record).collect(),
             causes: chain.map(|cause| (cause.at, cause.claim)).collect(),
             cpu_peaks: cpu_peaks(layout, replication),
             demands: demands_hash(layout.scenario),
             checks,
-            is_steady: collector.is_steady(),
+            is_steady: endings.is_steady() && incidents.iter().all(|incident| incident.harm() == Harm::Requests),
+            random_faults: random_faults::measure(layout, replication),
             headline: HEADLINE.map(|name| {
                 let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
                 found.map(|own| own.value).filter(|value| value.is_finite())
@@ -278,22 +285,6 @@ impl Collector<'_> {
     fn is_reactive(&self, name: &str) -> bool {
         let mut injections = self.layout.faults.iter().zip(self.layout.scenario.injections());
         injections.any(|(title, spec)| title == name && spec.when.trigger().is_some())
-    }
-
-    /// Whether the replication is a plain queueing network under constant load, whose only incidents are random busy
-    /// periods. An incident counts as a busy period if no request failed and the queues drained afterwards.
-    fn is_steady(&self) -> bool {
-        let scenario = self.layout.scenario;
-        let is_constant = |workload: &Workload| {
-            matches!(workload.rate, Some(Profile::Constant(_))) && workload.arrivals == Arrivals::default()
-        };
-        let is_busy_period = |incident: &DegradedPeriod| {
-            incident.harm() == Harm::Requests && incident.failed == 0 && incident.to_s.is_some()
-        };
-        !scenario.has_cluster()
-            && scenario.components.is_empty()
-            && scenario.workloads.values().all(is_constant)
-            && self.incidents.iter().all(is_busy_period)
     }
 }
 

@@ -40,24 +40,30 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
         let is_allowed = layout.scenario.allow.contains(&Allowance::NoEffect(subject.clone()));
         found.push(ExposedGap { subject, is_allowed, ..ExposedGap::new(ConditionKind::NoEffect, problem) });
     }
+    for (workload, problem) in validate::late_peaks(scenario, inputs) {
+        let subject = workload.clone();
+        let is_allowed = scenario.allow.contains(&Allowance::NoEffect(subject.clone()));
+        found.push(ExposedGap { subject, is_allowed, ..ExposedGap::new(ConditionKind::NoEffect, problem) });
+    }
     found.extend(scenario.min_resilience_score.map(|_| unscored()));
     let cluster = &replication.measure.cluster;
     // A drain that a budget blocks is reported as such, and more time would not end it.
     if cluster.nodes_to_replace > 0 && !cluster.refusals.iter().any(|own| own.is_open(replication.end)) {
         let message = format!("the run ends with {} of the nodes still to be replaced", cluster.nodes_to_replace);
-        let problem = Problem::new(Code::Unmeasured, "duration", message).help("lengthen the run, or raise `surge`");
+        let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("lengthen the run, or raise `surge`");
         found.push(ExposedGap::new(ConditionKind::Gap, problem));
     }
     if cluster.pods_to_evict > 0 {
         let message = format!("the run ends before a taint evicts {} of the pods", cluster.pods_to_evict);
         let help = "lengthen the run until those pods have stopped, or until the taint is removed";
-        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
+        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, TOO_SHORT, message).help(help)));
     }
     if cluster.pods_to_stop > 0 {
         let message = format!("the run ends before {} of the evicted or deleted pods stop", cluster.pods_to_stop);
         let help = "lengthen the run until those pods have stopped and been replaced";
-        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, "duration", message).help(help)));
+        found.push(ExposedGap::new(ConditionKind::Gap, Problem::new(Code::Unmeasured, TOO_SHORT, message).help(help)));
     }
+    found.extend(super::late_faults::find(layout, replication));
     found.extend(super::cluster_losses::find(layout, replication));
     found.extend(super::idealised_recoveries::find(layout, replication));
     found.extend(super::quota_admission::find(layout, replication));
@@ -68,6 +74,9 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     );
     found
 }
+
+/// The subject of a gap that a longer run would close.
+pub(super) const TOO_SHORT: &str = "duration";
 
 /// The subject of the gap that stands until the scorecard has checked the scenario's minimum score.
 pub const UNSCORED: &str = "min_resilience_score";

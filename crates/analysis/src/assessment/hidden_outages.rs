@@ -63,6 +63,11 @@ impl HiddenOutage {
         HiddenOutage { harm, subject: subject.to_owned(), message, missing, is_allowed: false }
     }
 
+    /// Whether only the end of the run keeps it from showing whether this is broken.
+    pub(super) fn needs_time(&self) -> bool {
+        self.missing.as_deref() == Some(LONGER_RUN)
+    }
+
     pub(super) fn verdict(&self) -> Verdict {
         if self.missing.is_some() { Verdict::Inconclusive } else { Verdict::Fail }
     }
@@ -116,6 +121,12 @@ fn broken_mix_entries(layout: &Layout<'_>, replication: &Replication) -> Vec<Hid
             let is_slow = own.late > own.failed && own.size() < own.ended;
             endings.is_undisturbed() && (is_slow || ending == Ending::TooRecent)
         };
+        // Other replications show whether the entry recovers from a random fault that is still active.
+        let is_short = |incident: &DegradedPeriod| {
+            let from_s = incident.from_s.unwrap_or(0.0) + grace_s(replication);
+            let mut injections = replication.measure.chaos.injections.iter();
+            injections.any(|record| record.ended.is_none() && record.begun.as_secs_f64() <= from_s)
+        };
         let ended = incidents.iter().map(|own| (endings.of(own), own));
         let open = ended.filter(|(ending, own)| *ending >= Ending::TooRecent && !is_load(*ending, own));
         if let Some((ending, incident)) = open.max_by_key(|(ending, _)| *ending) {
@@ -125,7 +136,8 @@ fn broken_mix_entries(layout: &Layout<'_>, replication: &Replication) -> Vec<Hid
                 incident.ended,
                 entry.requests.threshold
             );
-            let missing = (ending == Ending::TooRecent).then_some(LONGER_RUN);
+            let missing = (ending < Ending::Chronic || endings.draw(incident).is_some() && is_short(incident))
+                .then_some(LONGER_RUN);
             found.push(HiddenOutage::new(Some(Harm::Requests), workload, message, missing));
         }
     });

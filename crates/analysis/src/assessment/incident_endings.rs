@@ -6,6 +6,7 @@
 
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::objective::SlowBudget;
+use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Workload};
 use models::traffic::Profile;
@@ -13,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
-use crate::metrics::Replication;
+use super::pile_up::{has_constant_load, has_constant_rate};
+use super::{IncidentRecord, unfinished_releases};
+use crate::metrics::{LEVEL, Replication};
 
 /// The time that a system gets to recover before an open incident counts as unrecovered: a number of seconds, or this
 /// fraction of the measured run if that is shorter.
@@ -22,6 +25,14 @@ const GRACE: (f64, f64) = (30.0, 0.25);
 const COMPARABLE_PEAK: f64 = 0.5;
 /// Incidents are chronic if they fill the first fraction of a run, and one of them lasts beyond the second.
 const CHRONIC: (f64, f64) = (0.25, 2.0 / 3.0);
+/// From this fraction of bad requests, an incident is a collapse rather than a busy period.
+const COLLAPSE: f64 = 0.25;
+/// A system has stopped responding if this many requests have arrived since its last success.
+const UNANSWERED_MAX: u64 = 10;
+/// The start or the end of an incident shows only beside this many sampling intervals without it.
+const QUIET_STEPS: f64 = 3.0;
+/// An open incident can be this many times as long as its precedent, because two of them can overlap.
+const OVERLAPPING_DRAWS: f64 = 2.0;
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
@@ -36,6 +47,8 @@ pub(super) enum Ending {
     Transient,
     /// The run ended too soon to show whether the incident recovers, or stays recovered.
     TooRecent,
+    /// The bad requests stopped with the traffic, and no good request followed.
+    Unverified,
     /// The incident paused, but such incidents fill much of a run in which nothing changes.
     Chronic,
     /// The incident is open, or its harm cannot be undone.
@@ -49,11 +62,19 @@ pub(super) struct Endings<'a> {
     incidents: &'a [DegradedPeriod],
     end_s: f64,
     grace_s: f64,
+    has_faulty_pods: bool,
 }
 
 impl<'a> Endings<'a> {
     pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication, incidents: &'a [DegradedPeriod]) -> Self {
-        Endings { layout, replication, incidents, end_s: replication.end.as_secs_f64(), grace_s: grace_s(replication) }
+        Endings {
+            layout,
+            replication,
+            incidents,
+            end_s: replication.end.as_secs_f64(),
+            grace_s: grace_s(replication),
+            has_faulty_pods: unfinished_releases::has_faulty_pods(layout, replication),
+        }
     }
 
     pub(super) fn of(&self, incident: &DegradedPeriod) -> Ending {
@@ -65,15 +86,11 @@ impl<'a> Endings<'a> {
         }
         let injections = &self.replication.measure.chaos.injections;
         let active = || injections.iter().filter(|record| record.ended.is_none());
-        let is_endless = |fault: u16| {
-            let fault = &self.layout.scenario.faults[usize::from(fault)];
-            fault.lasts.is_none() && fault.until.is_none()
-        };
         let start_s = incident.from_s.unwrap_or(0.0);
         let is_young = self.end_s - start_s < self.grace_s;
         // A young incident is blamed on an endless fault only if no other fault came after that one.
         let suspects = if is_young { &injections[injections.len().saturating_sub(1)..] } else { injections };
-        if suspects.iter().any(|record| record.ended.is_none() && is_endless(record.fault.0)) {
+        if suspects.iter().any(|record| self.is_endless(record)) {
             return Ending::Lasting;
         }
         if self.has_precedent(incident) || self.is_busy_period(incident, is_young) {
@@ -91,6 +108,12 @@ impl<'a> Endings<'a> {
     /// How an incident ended whose bad requests stopped at `to_s`. A pause is no recovery if nothing changed that would
     /// explain one: a pool that is too small, or a breaker that flaps, also has quiet seconds.
     fn of_closed(&self, incident: &DegradedPeriod, to_s: f64) -> Ending {
+        if incident.harm() == Harm::Requests
+            && let Some(ending) = self.without_traffic(incident, to_s)
+        {
+            return ending;
+        }
+
         let scenario = self.layout.scenario;
         let measure = &self.replication.measure;
         let from_s = incident.from_s.unwrap_or(0.0);
@@ -165,24 +188,130 @@ impl<'a> Endings<'a> {
         self.incidents.iter().any(is_comparable)
     }
 
-    /// Whether the incident is a random busy period under constant load, in an undisturbed system that still responds,
-    /// and either a check judges such requests or an earlier busy period recovered.
+    /// Whether the incident is a random busy period of a steady system that still responds.
+    ///
+    /// A queue that really grows is found as a [pile-up](super::pile_up).
     fn is_busy_period(&self, incident: &DegradedPeriod, is_young: bool) -> bool {
         let scenario = self.layout.scenario;
         let measure = &self.replication.measure;
         let Some(index) = scenario.workloads.get_index_of(&incident.subject) else { return false };
+        let silence = measure.workloads[index].steps.iter().rev().take_while(|step| step.ok == 0);
+        let still_responds = silence.clone().map(|step| step.begun).sum::<u64>() < UNANSWERED_MAX
+            && silence.map(|step| step.length.as_secs_f64()).sum::<f64>() < self.grace_s;
+        let is_at_rest =
+            self.is_undisturbed() && measure.cluster.recoveries.0.is_empty() && has_constant_load(scenario);
+        if incident.harm() != Harm::Requests || !is_at_rest || !still_responds {
+            return false;
+        }
+
+        // The checks see all of an incident that spans the run.
+        let Some(from_s) = incident.from_s else { return self.is_judged(incident) && incident.share() < COLLAPSE };
+
+        // A component can fill up or stall for good, whereas a plain queue has no state but its length.
+        let has_only_queues = scenario.components.is_empty();
         let objective = measure.slow[index].objective;
-        let has_recovered_before = self.has_comparable_recovery(incident);
-        incident.harm() == Harm::Requests
-            && incident.from_s.is_some()
-            && self.is_undisturbed()
-            && measure.cluster.recoveries.0.is_empty()
-            && super::pile_up::has_constant_load(scenario)
-            && measure.workloads[index].steps.last().is_some_and(|step| step.ok > 0)
-            && (incident.failed == 0 || is_young && objective.failure_budget.is_some())
-            && (incident.late == 0
-                || objective.slow_budget != SlowBudget::Unstated
-                || self.limits_latency()
-                || has_recovered_before)
+        let is_mild = has_only_queues && (incident.failed as f64) < COLLAPSE * incident.ended as f64;
+        let is_brief = has_only_queues && self.end_s - from_s < CHRONIC.0 * self.end_s;
+        let accepts_failures = incident.failed == 0 || objective.failure_budget.is_some() && (is_young || is_mild);
+        let accepts_delays = incident.late == 0
+            || objective.slow_budget != SlowBudget::Unstated
+            || self.limits_latency()
+            || is_brief
+            || self.has_comparable_recovery(incident);
+        accepts_failures && accepts_delays
+    }
+
+    /// Whether nothing changes in the replication: it has no fault, action, release, restart, scaling or change of load.
+    pub(super) fn is_steady(&self) -> bool {
+        let cluster = &self.replication.measure.cluster;
+        let is_constant = |workload: &Workload| workload.users.is_some() || has_constant_rate(workload);
+        self.is_undisturbed()
+            && cluster.recoveries.0.is_empty()
+            && cluster.scalings.0.is_empty()
+            && self.layout.scenario.workloads.values().all(is_constant)
+    }
+
+    /// Whether an injection is active at the end, and nothing would end it.
+    fn is_endless(&self, record: &InjectionRecord) -> bool {
+        let fault = &self.layout.scenario.faults[usize::from(record.fault.0)];
+        record.ended.is_none() && fault.lasts.is_none() && fault.until.is_none()
+    }
+
+    /// How an incident ended whose traffic stopped at `to_s`. `None` if good requests followed.
+    fn without_traffic(&self, incident: &DegradedPeriod, to_s: f64) -> Option<Ending> {
+        // Long-lived clients stop their requests once they are connected. Those that are not are a hidden outage.
+        if self.layout.scenario.workloads.get(&incident.subject).is_some_and(|workload| workload.clients.is_some()) {
+            return None;
+        }
+
+        let measure = &self.replication.measure;
+        let subject = Subject::find(self.layout.scenario, &incident.kind, &incident.subject).unwrap_or(Subject::Run);
+        let meter = subject.meter(measure);
+        let later = meter.steps.iter().zip(&meter.outcomes).filter(|(step, _)| step.end.as_secs_f64() > to_s);
+        let good: u64 = later.map(|(_, outcomes)| outcomes.all() - outcomes.failed - outcomes.late).sum();
+
+        let injections = &measure.chaos.injections;
+        let from_s = incident.from_s.unwrap_or(0.0);
+        let was_cleared = injections.iter().filter_map(|record| record.ended).any(|time| time.as_secs_f64() > from_s);
+        let has_cause = self.has_faulty_pods || !was_cleared && injections.iter().any(|record| record.ended.is_none());
+        // While the cause is still there, a few requests can be good by luck.
+        let luck = libm::pow(1.0 - incident.share().min(1.0), good as f64);
+        if has_cause && luck > 1.0 - LEVEL { Some(Ending::Lasting) } else { (good == 0).then_some(Ending::Unverified) }
+    }
+
+    /// Describes an incident that chance started: one that began during or just after a temporary fault at a random
+    /// time, or bad requests in a steady system whose checks limit its failures.
+    pub(super) fn draw(&self, incident: &DegradedPeriod) -> Option<DrawnIncident> {
+        let scenario = self.layout.scenario;
+        let injections = &self.replication.measure.chaos.injections;
+        let step_s = scenario.step().as_secs_f64();
+        let from_s = incident.from_s.unwrap_or(self.replication.warm.0.as_secs_f64());
+        let is_random = |record: &InjectionRecord| scenario.faults[usize::from(record.fault.0)].when.is_random();
+        let is_cause = |record: &InjectionRecord| {
+            is_random(record)
+                && record.begun.as_secs_f64() <= from_s + QUIET_STEPS * step_s
+                && record.ended.is_none_or(|ended| from_s <= ended.as_secs_f64() + self.grace_s)
+        };
+
+        let fault = injections.iter().rfind(|record| is_cause(record)).map(|record| record.fault.0);
+        let spans_run = incident.from_s.is_none() && incident.to_s.is_none();
+        let index = scenario.workloads.get_index_of(&incident.subject);
+        let budget = index.and_then(|index| self.replication.measure.slow[index].objective.failure_budget);
+        let may_be_queue =
+            incident.harm() == Harm::Requests && !spans_run && (incident.failed == 0 || budget.is_some());
+        if fault.is_none() && !(may_be_queue && self.is_steady()) {
+            return None;
+        }
+
+        let is_other_cause =
+            |record: &InjectionRecord| self.is_endless(record) || record.ended.is_none() && !is_random(record);
+        if incident.harm().is_permanent() || self.has_faulty_pods || injections.iter().any(is_other_cause) {
+            return None;
+        }
+
+        let length_s = incident.to_s.unwrap_or(self.end_s - QUIET_STEPS * step_s) - from_s;
+        let peak = if incident.worst.0.is_finite() { incident.worst.0 } else { 0.0 };
+        Some(DrawnIncident { fault, length_s, peak })
+    }
+}
+
+/// An incident that starts at a random time. Among many replications, some must end during such an incident.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct DrawnIncident {
+    /// The index of the fault. `None` for a busy period.
+    pub(super) fault: Option<u16>,
+    /// How long the incident is known to have lasted.
+    length_s: f64,
+    peak: f64,
+}
+
+impl IncidentRecord {
+    /// Whether this incident recovered, and so shows how `open` would end. They can be from different replications.
+    pub(super) fn is_precedent_of(&self, open: &IncidentRecord) -> bool {
+        let Some((earlier, later)) = self.draw.zip(open.draw) else { return false };
+        self.ending == Ending::Recovered
+            && (self.harm, &self.subject, earlier.fault) == (open.harm, &open.subject, later.fault)
+            && OVERLAPPING_DRAWS * earlier.length_s >= later.length_s
+            && earlier.peak >= COMPARABLE_PEAK * later.peak
     }
 }

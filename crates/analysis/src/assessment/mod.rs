@@ -4,10 +4,11 @@
 //! replication ──▶ evidence (stored) ──▶ assess: checks, conditions ──▶ Assessment
 //! ```
 //!
-//! A pass needs evidence: the scenario has a check, all checks pass, the faults acted, nothing was aborted, no incident
-//! is unrecovered, the run exposed no gap of the model, and no unknown changes any of that.
+//! A pass needs evidence: the scenario has a check, all checks pass, the faults acted and had enough draws, nothing was
+//! aborted, no incident is unrecovered, the run exposed no gap of the model, and no unknown changes any of that.
 //! docs/reference/verdict-rules.md explains each condition.
 
+mod check_estimates;
 mod checks;
 mod cluster_losses;
 mod conditions;
@@ -17,8 +18,12 @@ mod gap_exposure;
 mod hidden_outages;
 mod idealised_recoveries;
 mod incident_endings;
+mod late_faults;
 mod pile_up;
 mod quota_admission;
+mod random_faults;
+pub mod range_search;
+mod replication_count;
 mod restart_loops;
 mod unfinished_releases;
 mod unknown_ranges;
@@ -26,14 +31,15 @@ mod unknown_ranges;
 use std::sync::Arc;
 
 use serde::Serialize;
-use sim_core::condition::{self, Condition, ConditionKind};
+use sim_core::condition::{self, Condition};
 use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
+use self::check_estimates::Chance;
 pub(crate) use self::demands::demands_hash;
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
-pub use self::unknown_ranges::{End, break_even};
+pub use self::unknown_ranges::End;
 pub(crate) use self::unknown_ranges::{at_worst, metric_ranges};
 
 /// The verdict on a scenario, with the checks and conditions that led to it. Only [`assess`] creates one.
@@ -48,6 +54,8 @@ pub struct Assessment {
     objections: Vec<(f64, bool)>,
     #[serde(skip)]
     incident: Option<(IncidentRecord, Vec<String>)>,
+    #[serde(skip)]
+    luck: replication_count::Luck,
 }
 
 /// Identifies a check within one scenario.
@@ -88,6 +96,12 @@ pub struct AssessedCheck {
     /// Whether the value is a single observation without a margin of error, such as a count in one replication.
     #[serde(skip)]
     is_single_value: bool,
+    /// Whether the check fails, but more replications can show that to be bad luck.
+    #[serde(skip)]
+    may_be_unlucky: bool,
+    /// The factor by which the replications must grow to decide the check, if that is known.
+    #[serde(skip)]
+    growth: Option<f64>,
 }
 
 impl AssessedCheck {
@@ -115,8 +129,11 @@ pub fn assess(replications: &[&Evidence]) -> Assessment {
 
 /// Assesses replications with the values that their scenario has, whatever its unknowns.
 fn assess_estimates(replications: &[&Evidence]) -> Assessment {
-    let checks = checks::assess(replications);
-    let found = conditions::assess(replications);
+    let chance = Chance::of(replications);
+    let checks = checks::assess(replications, &chance);
+    let found = conditions::assess(replications, &chance.faults);
+    let luck = replication_count::Luck::new(&chance.faults, &checks, &found);
+
     let is_objection =
         |condition: &Condition| condition.verdict != Verdict::Pass && !condition.kind.concerns_scenario();
     let objections = found.iter().filter(|own| is_objection(&own.condition)).map(|own| (own.margin, own.is_certain));
@@ -125,7 +142,7 @@ fn assess_estimates(replications: &[&Evidence]) -> Assessment {
     let results: Vec<Check> = checks.iter().map(|own| own.check.clone()).collect();
     let verdict = condition::verdict(&results, &conditions);
     let incident = typical_incident(replications);
-    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections, incident }
+    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections, incident, luck }
 }
 
 /// Of the worst incident of each replication, the one of median size. No incident counts as the smallest.
@@ -190,7 +207,7 @@ impl Assessment {
     }
 
     /// The conditions that do not pass because of how the system behaved, each with its margin and whether it is
-    /// certain. Those that [concern the scenario](ConditionKind::concerns_scenario) are left out.
+    /// certain. Those that [concern the scenario](condition::ConditionKind::concerns_scenario) are left out.
     pub fn objections(&self) -> impl Iterator<Item = (&Condition, f64, bool)> {
         let conditions =
             self.conditions.iter().filter(|own| own.verdict != Verdict::Pass && !own.kind.concerns_scenario());
@@ -222,28 +239,13 @@ impl Assessment {
     /// Whether more replications would not change [`is_acceptable`](Assessment::is_acceptable).
     pub fn is_certain(&self) -> bool {
         match self.is_acceptable() {
+            _ if self.rests_on_few_draws() => false,
             true => self.checks.iter().all(|own| own.is_certain),
             false => {
                 self.objections.iter().any(|(_, is_certain)| *is_certain)
                     || self.checks.iter().any(|own| !own.is_acceptable() && own.is_certain)
             }
         }
-    }
-
-    /// Whether the verdict is inconclusive, and more replications could decide a check.
-    pub fn needs_replications(&self) -> bool {
-        let is_open = |own: &AssessedCheck| own.check.verdict == Verdict::Inconclusive && !own.is_certain;
-        let may_be_chance = |(condition, _, is_certain): (&Condition, f64, bool)| {
-            condition.kind == ConditionKind::Overload && !is_certain
-        };
-        self.verdict == Verdict::Inconclusive
-            && !self.checks.is_empty()
-            && (self.checks.iter().any(is_open) || self.objections().any(may_be_chance))
-    }
-
-    /// Whether the verdict is a pass that may be luck, because a check has one value and no margin of error.
-    pub fn needs_confirmation(&self) -> bool {
-        self.verdict == Verdict::Pass && self.checks.iter().any(|check| check.is_single_value)
     }
 
     /// The smallest relative headroom of any check or condition, up to 1. It is negative unless the system is

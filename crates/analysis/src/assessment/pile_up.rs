@@ -2,8 +2,11 @@
 //! violates any check.
 
 use gameday_engine::measure::Readings;
+use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_spec::schema::{Scenario, Workload};
+use gameday_spec::text::key;
+use gameday_spec::validate;
 use models::component::{ComponentId, HarmSignal};
 use models::spec::Arrivals;
 use models::traffic::Profile;
@@ -30,6 +33,8 @@ const NOISE_DIVISOR: f64 = 2.0;
 pub(super) const MESSAGE_SENSITIVITY: f64 = 2.0;
 /// An overload is certain if the extra requests exceed this multiple of the number that chance explains.
 pub(super) const CERTAIN: f64 = 2.0;
+/// A single replication of a stable queue can still end with up to this multiple.
+pub(super) const LONGEST_BUSY_PERIOD: f64 = 6.0;
 
 /// The work that waits at the end of a replication under constant load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -44,20 +49,33 @@ pub(super) struct PileUp {
     pub(super) noise: f64,
     /// Whether a service is saturated, or the requests in flight grew during the run.
     pub(super) is_plausible: bool,
+    /// Whether the settings leave a service no spare capacity. Its queue can then grow too slowly for one run to show.
+    #[serde(default)]
+    pub(super) lacks_headroom: bool,
 }
 
 impl PileUp {
     /// Measures a replication whose metrics are `values`. Returns nothing if its load varies.
-    pub(super) fn measure(layout: &Layout<'_>, replication: &Replication, values: &[MetricValue]) -> Vec<PileUp> {
+    pub(super) fn measure(
+        layout: &Layout<'_>,
+        inputs: &Inputs,
+        replication: &Replication,
+        values: &[MetricValue],
+    ) -> Vec<PileUp> {
         if !has_constant_load(layout.scenario) {
             return Vec::new();
         }
-        let mut found = Vec::from_iter(PileUp::of_requests(replication, values));
+
+        let overloaded = without_headroom(layout.scenario, inputs, values);
+        let mut serving_requests = overloaded.clone();
+        let mut found = Vec::new();
         for (id, (name, component)) in (0..).map(ComponentId).zip(&layout.scenario.components) {
             let Some(consumer) = component_signals::consumer(layout, id) else { continue };
             let readings = component_signals::Readings { measure: &replication.measure, id };
             let consumer = layout.scenario.services.get_index(usize::from(consumer.0)).map(|(name, _)| name);
             let is_plausible = saturated(values, CONSUMER_SATURATED).any(|service| Some(service) == consumer);
+            let lacks_headroom = consumer.is_some_and(|name| overloaded.contains(&name));
+            serving_requests.retain(|name| Some(*name) != consumer);
             for signal in component.harms() {
                 let HarmSignal::Backlog { level, arrivals, .. } = signal else { continue };
                 let levels = readings.series(level);
@@ -71,9 +89,14 @@ impl PileUp {
                     excess: last - usual,
                     noise,
                     is_plausible,
+                    lacks_headroom,
                 };
                 found.extend(levels.last().map(pile_up));
             }
+        }
+
+        if let Some(requests) = PileUp::of_requests(replication, values) {
+            found.insert(0, PileUp { lacks_headroom: !serving_requests.is_empty(), ..requests });
         }
         found
     }
@@ -88,8 +111,27 @@ impl PileUp {
         let excess = of_run(metric::UNFINISHED)? - of_run(metric::RATE)? * of_run(metric::LATENCY_MEAN)? / 1e3;
         let noise = of_run(metric::REQUESTS)?.sqrt() / NOISE_DIVISOR;
         let is_plausible = saturated(values, SATURATED).next().is_some() || accumulates(replication);
-        Some(PileUp { harm: Harm::Requests, subject: String::new(), excess, noise, is_plausible })
+        Some(PileUp {
+            harm: Harm::Requests,
+            subject: String::new(),
+            excess,
+            noise,
+            is_plausible,
+            lacks_headroom: false,
+        })
     }
+}
+
+/// The busy services whose mean load reaches their capacity by their settings, and that have shed none of it.
+fn without_headroom<'a>(scenario: &Scenario, inputs: &Inputs, values: &'a [MetricValue]) -> Vec<&'a String> {
+    let mut busy = Vec::from_iter(saturated(values, SATURATED));
+    if busy.is_empty() || values.iter().any(|value| value.metric.name == metric::FAILED && value.value > 0.0) {
+        return Vec::new();
+    }
+
+    let warnings = validate::overloads(scenario, inputs);
+    busy.retain(|name| warnings.iter().any(|problem| problem.path == format!("services.{}", key(name))));
+    busy
 }
 
 /// The services whose workers or CPU are at least `percent` busy.
@@ -102,10 +144,12 @@ pub(super) fn saturated(values: &[MetricValue], percent: f64) -> impl Iterator<I
 
 /// Whether every workload has a constant rate without bursts.
 pub(super) fn has_constant_load(scenario: &Scenario) -> bool {
-    scenario.workloads.values().all(|workload| {
-        matches!(workload.rate, Some(Profile::Constant(_)))
-            && matches!(workload.arrivals, Arrivals::Poisson(_) | Arrivals::Deterministic(_))
-    })
+    scenario.workloads.values().all(has_constant_rate)
+}
+
+pub(super) fn has_constant_rate(workload: &Workload) -> bool {
+    matches!(workload.rate, Some(Profile::Constant(_)))
+        && matches!(workload.arrivals, Arrivals::Poisson(_) | Arrivals::Deterministic(_))
 }
 
 fn accumulates(replication: &Replication) -> bool {

@@ -47,6 +47,16 @@ pub(super) fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<Hidd
     found
 }
 
+/// Whether a version with a defect is still deployed at the end.
+pub(super) fn has_faulty_pods(layout: &Layout<'_>, replication: &Replication) -> bool {
+    let versions = &replication.measure.releases.versions;
+    layout.scenario.releases.iter().filter(|release| release.version.is_faulty()).any(|release| {
+        let sets = layout.pods_of(layout.service(&release.service));
+        let sets = sets.filter(|set| layout.pods[usize::from(set.0)].version == release.version.name);
+        sets.filter_map(|set| versions.get(&set.0)?.last()).any(|count| count.ready > 0)
+    })
+}
+
 /// A release at the end of the run.
 struct FinalState<'a> {
     name: &'a str,

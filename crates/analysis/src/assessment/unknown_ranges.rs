@@ -14,6 +14,7 @@ use sim_core::condition::{Condition, ConditionKind};
 use sim_core::metric::{ERROR_RATE, LATENCY_P50, LATENCY_P99, OK_SHARE};
 use sim_core::results::Verdict;
 
+use super::range_search::{Influence, influence};
 use super::{AssessedCheck, Assessment, Evidence, assess_estimates};
 
 /// The metrics of the whole run whose range across the unknowns is reported.
@@ -40,22 +41,6 @@ impl End {
         let mut values = range.values();
         values.swap_remove(if self == End::Best { 0 } else { values.len() - 1 })
     }
-}
-
-/// Finds where a result changes among the values of a range, given that it differs between the indexes 0 and `end`.
-/// Returns the last index with the first result. Runs, reviews and capacity analyses all use this search.
-///
-/// # Errors
-///
-/// The first error of `is_changed`.
-#[doc(hidden)]
-pub fn break_even<E>(end: usize, mut is_changed: impl FnMut(usize) -> Result<bool, E>) -> Result<usize, E> {
-    let (mut same, mut changed) = (0, end);
-    while changed - same > 1 {
-        let middle = same.midpoint(changed);
-        *(if is_changed(middle)? { &mut changed } else { &mut same }) = middle;
-    }
-    Ok(same)
 }
 
 /// What one replication shows about the unknowns.
@@ -172,10 +157,14 @@ impl Explorer<'_> {
             let (range, values) = (&unknown.range, unknown.range.values());
             let holds_at = |index: usize| Some(is_acceptable(&self.at(&[(range, &values[index])])?));
             let last = values.len() - 1;
-            if self.unknowns.len() > 1 && holds_at(if holds { last } else { 0 })? == holds {
-                continue;
-            }
-            let good = break_even(last, |index| holds_at(index).map(|holds| !holds).ok_or(())).ok()?;
+            // The search starts from the end at which the result should be that of the estimates.
+            let changes = |step: usize| match step == last && self.unknowns.len() == 1 {
+                true => Ok(Some(true)),
+                false => holds_at(if holds { step } else { last - step }).map(|found| Some(found != holds)).ok_or(()),
+            };
+            let Influence::ChangesAfter(step) = influence(last, changes).ok()? else { continue };
+
+            let good = if holds { step } else { last - step - 1 };
             let worst = &values[last];
             let message = match good == 0 && holds && !holds_at(good)? {
                 true => format!("the checks hold with the estimate of {}, but not in its range", range.subject()),

@@ -13,7 +13,7 @@ use super::alerts::AlertSample;
 use super::check_metrics::{catalogue_of, nameable, tallies};
 use super::confidence_intervals::latency::{self, PackedBatch, Statistic};
 use super::derived_values::{self, Totals};
-use super::{Catalogue, Replication, detect_incidents};
+use super::{Catalogue, Replication, aggregation, detect_incidents};
 
 /// A check on the mean latency of successful requests may leave out at most this fraction of the demand. A percentile
 /// may leave out the fraction above it.
@@ -37,6 +37,9 @@ pub(crate) struct Rule {
     pub(crate) within_ms: Option<f64>,
     /// Whether the metric counts events.
     pub(crate) is_count: bool,
+    /// Whether the metric is the largest value of something.
+    #[serde(default)]
+    pub(crate) is_maximum: bool,
     /// Whether the check verifies that a failure is reproduced, such as "error_rate above 20%".
     pub(crate) expects_harm: bool,
     /// The statistic of [`CheckSample::latency`] that the check depends on.
@@ -68,8 +71,11 @@ pub(crate) struct CheckSample {
     /// For a latency of successful requests: the fraction of the demand that it leaves out and that no other check
     /// covers, and the largest acceptable fraction.
     pub(crate) left_out: Option<(f64, f64)>,
-    /// For a percentage of requests or a count of failed ones, in a scenario with random errors: the number of requests.
+    /// The number of requests, for a percentage of them, or for a count of failed ones in a scenario with random errors.
     pub(crate) trials: Option<u64>,
+    /// For a percentage of requests: the [latency](super::queue_limits) from which queueing can make requests bad.
+    #[serde(default)]
+    pub(crate) queue_limit_ms: Option<f64>,
     /// Whether a fault or an incident may have affected the check's window.
     pub(crate) is_disrupted: bool,
     pub(crate) alerts: Option<AlertSample>,
@@ -115,7 +121,8 @@ pub(crate) fn samples(
         Some((expect.during, subject?))
     });
     let has_random_errors = has_random_errors(scenario);
-    let sampler = Sampler { layout, replication, limited_failures: shares.collect(), has_random_errors };
+    let queue_limit = super::queue_limits::shortest(scenario, &replication.measure);
+    let sampler = Sampler { layout, replication, limited_failures: shares.collect(), has_random_errors, queue_limit };
     let sample = |(expect, found): (&Expect, &Option<(&Window, &MetricValue)>)| {
         let mut sample = match (&expect.slo, found) {
             (Some(workload), _) => sampler.objective(expect, workload),
@@ -158,6 +165,11 @@ fn subject(layout: &Layout<'_>, metric: &Metric) -> Option<Subject> {
     Subject::find(layout.scenario, &metric.kind, &metric.subject)
 }
 
+/// The requests of a batch that have an outcome, including those that hang and those that blocked users did not send.
+pub(super) fn demand(tally: &Tally) -> u64 {
+    tally.ended() + tally.overdue + tally.unsent()
+}
+
 /// Whether the check says how many requests may or must fail.
 fn limits_failures(expect: &Expect, metric: &Metric) -> bool {
     let shares = [metric::OK_SHARE, metric::GOOD_SHARE, metric::ERROR_RATE, metric::FAILED];
@@ -188,13 +200,13 @@ struct Sampler<'a> {
     /// The windows and subjects whose failures a check limits.
     limited_failures: Vec<(During, Subject)>,
     has_random_errors: bool,
+    queue_limit: Option<SimDuration>,
 }
 
 impl Sampler<'_> {
     fn objective(&self, expect: &Expect, workload: &str) -> CheckSample {
         let within = expect.within.map(|within| format!(" within {within}")).unwrap_or_default();
         let good = expect.good.map(|good| good.fraction());
-        let has_tail = expect.within.is_some() && good.is_some_and(|good| good > 0.0 && good < 1.0);
         let rule = Rule {
             figure: Check::slo_id(workload, &within),
             name: format!("{workload} SLO{within}"),
@@ -203,32 +215,51 @@ impl Sampler<'_> {
             unit: "%".to_owned(),
             at_least: good.map(|good| 100.0 * good),
             within_ms: expect.within.map(|within| within.as_secs_f64() * 1e3),
-            statistic: good.filter(|_| has_tail).map(Statistic::Percentile),
             ..Rule::default()
         };
         let subject = Subject::find(self.layout.scenario, "workload", workload);
         let tallies = subject.map_or(&[][..], |subject| tallies(&self.replication.measure, subject, expect.during));
         let share = |tally: &Tally| tally.success_ratio(expect.within).map(|share| 100.0 * share);
-        CheckSample {
+        let sample = CheckSample {
             observation: share(&Tally::total(tallies)).map_or(Observation::Missing, Observation::Value),
             batches: tallies.iter().map(share).filter(Option::is_some).collect(),
-            latency: has_tail.then(|| tallies.iter().map(|tally| latency::Batch::of(tally, false).pack()).collect()),
-            trials: subject.filter(|_| good != Some(1.0)).and_then(|subject| self.trials(subject, expect.during)),
+            trials: subject.filter(|_| good != Some(1.0)).map(|subject| self.trials(subject, expect.during)),
             rule,
             ..CheckSample::default()
-        }
+        };
+        self.with_latencies(sample, subject, expect.within)
+    }
+
+    /// Adds the latencies to a check on a percentage of requests, if a long queue can make requests bad.
+    fn with_latencies(
+        &self,
+        mut sample: CheckSample,
+        subject: Option<Subject>,
+        threshold: Option<SimDuration>,
+    ) -> CheckSample {
+        let rule = &mut sample.rule;
+        let good = rule.at_least.or(rule.above).or(rule.below.map(|percent| 100.0 - percent));
+        let good = good.filter(|percent| rule.unit == "%" && *percent > 0.0 && *percent < 100.0);
+        let limit = threshold.into_iter().chain(self.queue_limit).min();
+        let (Some(good), Some(subject), Some(limit)) = (good, subject, limit) else { return sample };
+
+        let tallies = tallies(&self.replication.measure, subject, rule.during);
+        rule.statistic = Some(Statistic::Percentile(good / 100.0));
+        sample.latency = Some(tallies.iter().map(|tally| latency::Batch::of(tally, false).pack()).collect());
+        sample.queue_limit_ms = Some(1e3 * limit.as_secs_f64());
+        sample
     }
 
     /// Measures a check on the metric `found`, which is one of the `values` of its window.
     fn metric(&self, expect: &Expect, found: &MetricValue, values: &[MetricValue]) -> CheckSample {
         let rule = metric_rule(expect, Some(&found.metric));
         let batches = latency::batches(self.layout, self.replication, expect.during, &found.metric);
-        let shares = [metric::OK_SHARE, metric::GOOD_SHARE, metric::ERROR_RATE, metric::AVAILABILITY];
         let limits_count = found.metric.name == metric::FAILED && rule.above.is_none() && rule.during == During::Whole;
-        let has_trials = limits_count || shares.contains(&&*found.metric.name);
+        let has_trials = limits_count && self.has_random_errors || aggregation::is_share_of_requests(&found.metric);
         let of_trials = subject(self.layout, &found.metric).filter(|_| has_trials);
-        CheckSample {
-            trials: of_trials.and_then(|subject| self.trials(subject, expect.during)),
+        let sample = CheckSample {
+            queue_limit_ms: None,
+            trials: of_trials.map(|subject| self.trials(subject, expect.during)),
             observation: observe(found, values),
             batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
             latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
@@ -236,12 +267,15 @@ impl Sampler<'_> {
             alerts: AlertSample::new(self.layout, self.replication, &found.metric, (rule.above, rule.below)),
             is_disrupted: false,
             rule,
-        }
+        };
+
+        let with_threshold = of_trials.filter(|_| found.metric.name == metric::GOOD_SHARE);
+        let threshold = with_threshold.map(|subject| subject.meter(&self.replication.measure).threshold);
+        self.with_latencies(sample, of_trials, threshold)
     }
 
-    fn trials(&self, subject: Subject, during: During) -> Option<u64> {
-        let tallies = tallies(&self.replication.measure, subject, during);
-        self.has_random_errors.then(|| tallies.iter().map(|tally| tally.ended() + tally.unsent()).sum())
+    fn trials(&self, subject: Subject, during: During) -> u64 {
+        tallies(&self.replication.measure, subject, during).iter().map(demand).sum()
     }
 
     /// For an upper limit on the latency of successful requests, measures the demand that the latency says nothing
@@ -309,7 +343,8 @@ fn metric_rule(expect: &Expect, metric: Option<&Metric>) -> Rule {
         during: expect.during,
         below: read(&expect.below),
         above: read(&expect.above),
-        is_count: metric.is_some_and(|metric| metric.counted),
+        is_count: metric.is_some_and(aggregation::is_count),
+        is_maximum: metric.is_some_and(aggregation::is_maximum),
         expects_harm: metric.is_some_and(|metric| match metric.better {
             Better::Lower => expect.below.is_none(),
             Better::Higher => expect.above.is_none(),

@@ -1,11 +1,13 @@
 //! Estimates a metric from the replications of a run, with a 95% confidence interval where the data supports one.
 //!
-//! Latency has its own method, in [`latency`]. Any other metric is the mean of the replications. Its interval uses
+//! Latency has its own method, in [`latency`], and a percentage of requests gets the additional bound in [`share`].
+//! Any other metric, apart from a maximum, is the mean of the replications. Its interval uses
 //! Student's t, or Wilson's method for a yes-or-no outcome. A single replication is split into consecutive batches, and
 //! uses the means of those batches, corrected for the correlation between neighbours. docs/reference/statistics.md
 //! gives the measured coverage.
 
 pub(crate) mod latency;
+pub(crate) mod share;
 
 use sim_core::results::possible;
 use sim_core::stats::{Interval, student};
@@ -46,7 +48,7 @@ pub(crate) enum Support {
 }
 
 impl Estimate {
-    fn alone(value: f64) -> Estimate {
+    pub(crate) fn alone(value: f64) -> Estimate {
         Estimate { value, range: (value, value), support: Support::Value }
     }
 

@@ -3,6 +3,7 @@
 //! `confidence_intervals` combines the replications of a metric, and decides whether it has a confidence interval.
 
 pub(crate) mod achieved_slowdown;
+pub mod aggregation;
 pub(crate) mod alerts;
 mod call_graph;
 mod chaos;
@@ -24,6 +25,7 @@ mod health;
 pub(crate) mod incidents;
 pub mod names;
 pub(crate) mod pod_states;
+mod queue_limits;
 mod release;
 mod replication_spread;
 mod resource_time_series;
@@ -36,9 +38,11 @@ pub mod triggers;
 pub use chaos::journal;
 pub use check_metrics::{catalogue, known};
 pub use check_validation::expectations;
-use confidence_intervals::latency;
 pub use confidence_intervals::over_replications;
+use confidence_intervals::share::Share;
+use confidence_intervals::{Estimate, latency};
 use gameday_engine::alerting::Alerting;
+use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetrics, Tally};
 use gameday_engine::telemetry::TelemetryStats;
 use gameday_spec::layout::Layout;
@@ -50,7 +54,7 @@ use models::schedule::Unfit;
 pub use names::{Catalogue, NameError};
 pub(crate) use replication_spread::series as spread;
 pub use root_cause::explain;
-use sim_core::metric_value::{Attention, MetricValue};
+use sim_core::metric_value::{Attention, Metric, MetricValue};
 use sim_core::results::{Distribution, Group, Series, Table};
 use sim_core::stats::{Histogram, mean};
 use sim_core::{SimDuration, Time, metric};
@@ -117,12 +121,29 @@ pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec
         let rows = replications.iter().map(|own| latency::batches(layout, own, During::Whole, &metric.metric));
         let estimate = match rows.collect::<Option<Vec<_>>>() {
             Some(rows) => latency::Statistic::of(&metric.metric).and_then(|of| of.estimate(rows)).unwrap_or(plain),
-            None => plain,
+            None if aggregation::is_maximum(&metric.metric) => {
+                Estimate::alone(values.iter().copied().fold(f64::NAN, f64::max))
+            }
+            None => match requests_behind(layout, replications, &metric.metric) {
+                Some(requests) => Share::new(plain.value, requests).with_bursts_in(&values).widen(plain),
+                None => plain,
+            },
         };
         let (low, high) = estimate.interval().unzip();
         Some(MetricValue { metric: metric.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
     };
     first.iter().enumerate().filter_map(over_all).collect()
+}
+
+/// The number of requests that `metric` is a percentage of, if it is one.
+fn requests_behind(layout: &Layout<'_>, replications: &[Replication], metric: &Metric) -> Option<u64> {
+    if !aggregation::is_share_of_requests(metric) {
+        return None;
+    }
+
+    let subject = Subject::find(layout.scenario, &metric.kind, &metric.subject)?;
+    let batches = replications.iter().flat_map(|replication| &subject.meter(&replication.measure).sections);
+    Some(batches.map(check_samples::demand).sum())
 }
 
 /// The total number of queued and running requests over all services, in each sampling interval.

@@ -52,7 +52,7 @@ const EVENTS: u64 = 1_500_000_000;
 /// The most replications of each candidate in the first round.
 const FIRST_MAX: u64 = 10;
 /// Two effects count as equal if they differ by less than this fraction of the largest effect.
-pub const INDIFFERENCE: f64 = 0.05;
+pub const INDIFFERENCE: f64 = crate::paired::Margin::ADVISE.relative;
 
 impl Request {
     /// Diagnoses the scenario, tests the candidates and ranks those that are safe and help. Returns `None` if `work`
@@ -78,7 +78,7 @@ impl Request {
         let points = 1 + offers.all.len() as u64;
         let default = (EVENTS / first.run.results.events.max(1)).max(3 * points);
         let planned = runs(default, 0);
-        let each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
+        let mut each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
 
         let reported = configs.plan.metrics.len();
         let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.assessment);
@@ -87,11 +87,25 @@ impl Request {
         runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
         // If the baseline has had no incident yet, run all of the scenario's replications, even over budget, so that
         // rare harm is not missed.
-        let extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
+        let is_uneven = first.assessment.rests_on_few_draws();
+        let mut extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
         if extra > 0 && !runner.extend(&[0], own)? {
             return Ok(None);
         }
+        // The same holds for a random fault that has spared its worst victim so far.
+        while criteria.first_incident(&runner).is_none() && !runner.is_stopped() {
+            let assessment = runner.assess(0, usize::MAX);
+            let more = assessment.next_replications(Some(ranking::DECIDING_MAX));
+            let Some(more) = more.filter(|_| assessment.rests_on_few_draws()) else { break };
+            extra += runner.missing(&[0], more);
+            if !runner.extend(&[0], more)? {
+                return Ok(None);
+            }
+        }
         let needed = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
+        if is_uneven {
+            each = each.max(needed);
+        }
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
         let Some(Run { results: mut baseline, overload, .. }) = diagnosis.map(|report| report.run) else {
             return Ok(None);

@@ -1,5 +1,6 @@
 //! Parses the goal and the limits of a study, such as `min cost` and `p99 < 250ms`.
 
+use gameday_analysis::metrics::aggregation;
 use gameday_analysis::metrics::{Catalogue, NameError};
 use gameday_spec::schema::Bound;
 use serde::{Deserialize, Serialize};
@@ -72,11 +73,17 @@ impl Limit {
 
     /// The [`excess`](Self::excess) of a metric with these `values` in its replications. NaN if it has none.
     ///
-    /// As for a check, a count that must be below 1 must be zero in every replication.
+    /// As for a check, a count that must be below 1 must be zero in every replication, and a maximum must
+    /// meet its limit in each.
     pub(super) fn excess_over(&self, values: &[f64]) -> f64 {
         let known = values.iter().copied().filter(|value| !value.is_nan());
-        let means_never = self.metric.counted && self.below && self.value == 1.0 && !self.text.contains("<=");
-        self.excess(if means_never { known.fold(f64::NAN, f64::max) } else { sim_core::stats::mean(known) })
+        let means_never =
+            aggregation::is_count(&self.metric) && self.below && self.value == 1.0 && !self.text.contains("<=");
+        if means_never || aggregation::is_maximum(&self.metric) {
+            known.map(|value| self.excess(value)).fold(f64::NAN, f64::max)
+        } else {
+            self.excess(sim_core::stats::mean(known))
+        }
     }
 
     /// How far `value` is beyond the limit, as a fraction of the limit. Zero or negative if the limit is met.

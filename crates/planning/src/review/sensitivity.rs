@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use gameday_analysis::assessment::break_even;
+use gameday_analysis::assessment::range_search::{Influence, influence};
 use sim_core::stats::mean;
 
 use super::comparison::{Background, Difference, DrillComparison};
@@ -50,8 +50,7 @@ impl<'a> Pair<'a> {
             let drills = Vec::from_iter(drills.iter().filter(|own| !has_own_load(own)).map(|own| (own, 1)));
             varied.comparison.warm(varied.sides.each_ref(), &drills)?;
             for (drill, _) in drills {
-                if self.is_worse(&varied, drill)? {
-                    let guess = self.decisive(range, end, &|varied| self.is_worse(varied, drill))?;
+                if let Some(guess) = self.decisive(range, (end, &varied), &|varied| self.is_worse(varied, drill))? {
                     report.decisive.push(DecisiveGuess { worse: Some(drill.name()), ..guess });
                     break;
                 }
@@ -75,8 +74,7 @@ impl<'a> Pair<'a> {
             // A longer probe timeout is meant for times at which the old version does not work.
             let working = usize::from(range.guess == Guess::ProbeTimes);
             let Some((end, varied)) = self.end(&range, working, report)? else { continue };
-            if are_gone(&varied, regressions)? {
-                let guess = self.decisive(&range, end, &|varied| are_gone(varied, regressions))?;
+            if let Some(guess) = self.decisive(&range, (end, &varied), &|varied| are_gone(varied, regressions))? {
                 report.decisive.push(DecisiveGuess { change, ..guess });
                 break;
             }
@@ -121,23 +119,31 @@ impl<'a> Pair<'a> {
         // An unknown can have so wide a range that the system works only in a small part of it.
         if found.is_none() && range.guess == Guess::Unknown {
             let share = |step: usize| ENDS[ENDS.len() - 1] * step as f64 / STEPS as f64;
-            found = works_at(share(break_even(STEPS, |step| Ok(works_at(share(step))?.is_none()))?))?;
+            let is_broken = |step| Ok::<_, Halt>(Some(works_at(share(step))?.is_none()));
+            if let Influence::ChangesAfter(step) = influence(STEPS, is_broken)? {
+                found = works_at(share(step))?;
+            }
         }
         let name = range.guess.name();
         report.varied.extend((found.is_some() && !report.varied.contains(&name)).then_some(name));
         Ok(found)
     }
 
-    /// Narrows down where the verdict `changes`, which it does at the share `end` of `range`.
+    /// Finds where the verdict `changes` up to the share `end` of `range`, at which the versions are `at_end`.
     fn decisive(
         &self,
         range: &Range,
-        end: f64,
+        (end, at_end): (f64, &Varied<'_>),
         changes: &dyn Fn(&Varied<'_>) -> Result<bool, Halt>,
-    ) -> Result<DecisiveGuess, Halt> {
+    ) -> Result<Option<DecisiveGuess>, Halt> {
         let share = |step: usize| end * step as f64 / STEPS as f64;
-        let same = break_even(STEPS, |step| self.at(range, share(step)).map_or(Ok(false), |varied| changes(&varied)))?;
-        Ok(range.decisive([same, same + 1].map(share)))
+        let changes_at = |step: usize| match step {
+            STEPS => changes(at_end).map(Some),
+            _ => self.at(range, share(step)).map(|varied| changes(&varied)).transpose(),
+        };
+
+        let Influence::ChangesAfter(same) = influence(STEPS, changes_at)? else { return Ok(None) };
+        Ok(Some(range.decisive([same, same + 1].map(share))))
     }
 
     fn is_worse(&self, varied: &Varied<'_>, drill: &Drill) -> Result<bool, Halt> {

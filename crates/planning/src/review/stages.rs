@@ -336,8 +336,12 @@ impl<'a> ReviewStages<'a> {
     /// The scenario as written must meet all conditions of a pass. In a drill, only a gap of a `changed` service counts,
     /// because the drill is meant to do harm and may find no target.
     fn add_doubts(&mut self, drill: &Drill, seeds: u32, changed: &[String], review: &mut Review) -> Result<(), Halt> {
-        let assessment = self.comparison.run(self.sides[1], drill, seeds)?.assessment();
+        let mut assessment = self.comparison.run(self.sides[1], drill, seeds)?.assessment();
         let is_as_written = drill.kind == Kind::AsWritten;
+        if is_as_written && assessment.doubts().any(|condition| condition.kind == ConditionKind::Chance) {
+            assessment = self.comparison.run(self.sides[1], drill, self.comparison.cap)?.assessment();
+        }
+
         let counts = |own: &&Condition| match &own.service {
             _ if is_as_written => true,
             _ if own.subject == UNSCORED => false,

@@ -15,7 +15,8 @@ pub enum Allowance {
     SteadyState(String),
     /// The guard stops the faults.
     Abort,
-    /// The fault or operator action with this name has no effect, or only a part of its effect.
+    /// The fault or operator action with this name has no effect, or only a part of its effect. With the name of a
+    /// workload: its peak comes after the end of the run.
     NoEffect(String),
     /// The pods of the service with this name keep restarting, or GitOps keeps deleting them.
     Restarts(String),

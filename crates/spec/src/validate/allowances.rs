@@ -19,7 +19,7 @@ impl Check<'_> {
                 Allowance::NoEffect(_) if self.layout.faults.is_empty() => {}
                 Allowance::NoEffect(name) => {
                     let titles = self.layout.faults.clone();
-                    if !titles.contains(name) {
+                    if !titles.contains(name) && !scenario.workloads.contains_key(name) {
                         self.unknown(&path, "fault or action", name, titles.iter().map(String::as_str));
                     }
                 }

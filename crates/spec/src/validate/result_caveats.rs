@@ -9,7 +9,7 @@ use models::spec::Component;
 use super::{calibration_caveats, ineffective_faults};
 use crate::inputs::Inputs;
 use crate::layout::{Caller, each_call};
-use crate::schema::{Fault, Group, Scenario, Service, split_reference};
+use crate::schema::{Allowance, Fault, Group, Scenario, Service, split_reference};
 use crate::text::{Code, Problem, key};
 
 /// The maximum number of fault injections that a run records in detail. Later injections are only counted.
@@ -21,6 +21,11 @@ pub const RECORDED_INJECTIONS_MAX: usize = 10_000;
 pub fn caveats(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let mut found = calibration_caveats(scenario);
     found.extend(fault_gaps(scenario, inputs).into_iter().map(|(_, problem)| problem));
+    for (workload, problem) in super::late_peaks(scenario, inputs) {
+        if !scenario.allow.contains(&Allowance::NoEffect(workload.clone())) {
+            found.push(problem);
+        }
+    }
     found.extend(super::overloads(scenario, inputs));
     found.extend(super::deadlocks(scenario));
     found.extend(super::unmeasured(inputs));

@@ -79,6 +79,11 @@ impl Statistic {
     }
 }
 
+/// The number of consecutive requests whose latencies count as one observation, because they share a busy period.
+pub(crate) fn busy_period_size(rows: Vec<Vec<Batch<'_>>>) -> f64 {
+    Sample::new(rows).map_or(1.0, |sample| sample.evidence(1.0, 1.0).design_effect)
+}
+
 /// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
 /// histogram.
 pub(crate) fn batches<'a>(

@@ -145,9 +145,9 @@ fn a_percentile_is_computed_from_the_combined_samples_of_all_replications() {
 
 #[test]
 fn a_short_run_at_light_load_passes_a_generous_limit() {
-    // The true p99 is 461 ms.
+    // The true p99 is 461 ms. The 240 requests of a run cannot support an SLO of 99%.
     let expect = r#"(metric: "w.latency.p99", below: "2s"), (metric: "w.latency.mean", below: "300ms"),
-        (slo: "w", good: "99.9%", within: "2s")"#;
+        (slo: "w", good: "95%", within: "2s")"#;
     for seed in 1..=10 {
         let results = Queue { workers: 4, load: 0.1 }.run(seed, 1, 60, expect);
         assert_eq!(results.checked(Verdict::Pass), 3, "{seed}: {:?}", results.checks);

@@ -125,7 +125,7 @@ fn advice_suggests_a_minimum_of_one_replica_to_avoid_cold_starts() {
             "services.api.replicas=1",
             r#"services.api.pod=(startup: "15s")"#,
             &format!("services.api.autoscaler={autoscaler}"),
-            r#"workloads.users.rate=Steps([("0s", "2/s"), ("1min", "0/s"), ("5min", "2/s")])"#,
+            r#"workloads.users.rate=Steps([("0s", "4/s"), ("1min", "0/s"), ("5min", "4/s")])"#,
         ];
         assert_fixes(&idle, "autoscaler.min=1");
     }

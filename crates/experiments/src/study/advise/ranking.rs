@@ -30,7 +30,7 @@ const REPLICATIONS_MIN: u32 = 3;
 /// replications showed to be unsafe or ineffective.
 const PASSES: usize = 3;
 /// The maximum number of replications with which the checks of a recommended change are decided.
-const DECIDING_MAX: u32 = 80;
+pub(super) const DECIDING_MAX: u32 = 80;
 
 /// The recommended changes and their measurements.
 pub(super) struct Ranking {
@@ -111,7 +111,8 @@ impl CandidateSearch<'_> {
             loop {
                 let assessment = self.runner.assess(point, usize::MAX);
                 let more = (2 * assessment.replications()).min(DECIDING_MAX);
-                let is_open = assessment.is_acceptable() && assessment.needs_replications();
+                let is_open =
+                    assessment.is_acceptable() && (assessment.needs_replications() || assessment.needs_confirmation());
                 let is_affordable = (1..=self.left()).contains(&self.runner.missing(&[point], more));
                 if !(is_open && is_affordable && self.runner.extend(&[point], more)?) {
                     break;

@@ -20,7 +20,8 @@ fn guessed_load_fits_a_small_cpu_limit() {
     for (limit, image) in [("10m", "example/api"), ("1m", "example/api"), ("5m", "postgres")] {
         let api = inner("api", &format!("image: {image}, resources: {{limits: {{cpu: {limit}}}}}"));
         let callers = ["a", "b", "c"].map(|name| inner(name, CALLS_API)).concat();
-        let results = run_healthy(&manifests(&[api, callers]), &[]);
+        // So small a load needs a long run to support its SLO.
+        let results = run_healthy(&manifests(&[api, callers]), &["duration=3h"]);
         assert!(results.checks.iter().all(|check| check.verdict == Verdict::Pass), "{limit}");
     }
 }

@@ -1,0 +1,65 @@
+//! Detects faults whose harm lies after the end of the run.
+//!
+//! For example, the only pod of a service crashes one second before the end, and needs a minute to start. The few
+//! requests that fail until then are no incident, and meet any SLO.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gameday_engine::measure::cluster::RecoveryEnd;
+use gameday_spec::layout::Layout;
+use gameday_spec::text::{Code, Problem};
+use models::self_healing::Affected;
+use sim_core::condition::ConditionKind;
+
+use super::gap_exposure::{ExposedGap, TOO_SHORT};
+use super::incident_endings::grace_s;
+use crate::metrics::{Replication, detect_incidents};
+
+/// A fault shows its first harm within this fraction of the time that a system gets to recover.
+const ONSET: f64 = 1.0 / 3.0;
+
+pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Option<ExposedGap> {
+    // An open incident has shown the harm, and has its own condition.
+    if detect_incidents(layout, replication).iter().any(|incident| incident.to_s.is_none()) {
+        return None;
+    }
+
+    let message = first_injection(layout, replication).or_else(|| lost_service(layout, replication))?;
+    let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("lengthen the run by a minute or more");
+    Some(ExposedGap::new(ConditionKind::Gap, problem))
+}
+
+/// Describes a fault that is first injected just before the end.
+fn first_injection(layout: &Layout<'_>, replication: &Replication) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let mut firsts = replication.measure.chaos.injections.iter().filter(|record| seen.insert(record.fault));
+    let onset_s = ONSET * grace_s(replication);
+
+    let late = firsts.find(|record| replication.end.since(record.begun).as_secs_f64() < onset_s)?;
+    Some(format!("the run ends just after the fault {} begins", layout.faults[usize::from(late.fault.0)]))
+}
+
+/// Describes a service that has just lost all its pods, and has never got one back.
+fn lost_service(layout: &Layout<'_>, replication: &Replication) -> Option<String> {
+    let mut lost = BTreeMap::<usize, u32>::new();
+    let mut recovered = BTreeSet::new();
+    for (_, (recovery, end)) in &replication.measure.cluster.recoveries.0 {
+        let Affected::Pod(set, _) = recovery.incident.affected else { continue };
+        let service = usize::from(layout.pods[usize::from(set.0)].service.0);
+        match end {
+            RecoveryEnd::Succeeded => _ = recovered.insert(service),
+            RecoveryEnd::Unfinished => *lost.entry(service).or_default() += 1,
+            RecoveryEnd::Failed => {}
+        }
+    }
+
+    lost.retain(|service, _| !recovered.contains(service));
+    lost.into_iter().find_map(|(index, count)| {
+        let (name, service) = layout.scenario.services.get_index(index)?;
+        let steps = &replication.measure.services[index].calls.steps;
+        let last_success = steps.iter().rfind(|step| step.ok > 0)?.end;
+        let is_recent = replication.end.since(last_success).as_secs_f64() < grace_s(replication);
+        let replicas: u32 = service.all_groups().iter().map(|group| group.replicas).sum();
+        (is_recent && count >= replicas).then(|| format!("the run ends before any pod of {name} is back"))
+    })
+}

@@ -1,0 +1,85 @@
+//! Finds the workloads whose peak comes after the end of the run, so that the run does not test it.
+
+use models::spec::Arrivals;
+use models::traffic::{Counts, Profile, Shape};
+use sim_core::{SimDuration, Time};
+
+use crate::inputs::Inputs;
+use crate::schema::Scenario;
+use crate::text::{Code, Problem, key};
+
+/// A later rate is a peak if it exceeds the highest rate of the run by this factor.
+const HIGHER: f64 = 1.1;
+/// A recorded count must also be higher by this many standard deviations of Poisson arrivals.
+const NOISE: f64 = 5.0;
+/// The number of evenly spaced times at which the rate of the run is read, besides its turning points.
+const SAMPLES: u32 = 64;
+
+/// The name of each such workload, with a warning.
+pub fn late_peaks<'a>(scenario: &'a Scenario, inputs: &Inputs) -> Vec<(&'a String, Problem)> {
+    let mut found = Vec::new();
+    for (name, workload) in &scenario.workloads {
+        let peak = match (&workload.rate, &workload.arrivals) {
+            (Some(profile), _) => of_profile(profile, scenario.duration),
+            (None, Arrivals::Counts(counts)) => of_recording(counts, inputs, scenario.duration),
+            _ => None,
+        };
+
+        if let Some(at) = peak {
+            let message = format!("the load of {name} peaks at {at}, but the run ends at {}", scenario.duration);
+            let help = format!("lengthen the run or, if that is intended, add `allow: [NoEffect({name:?})]`");
+            found.push((name, Problem::new(Code::Unmeasured, format!("workloads.{}", key(name)), message).help(help)));
+        }
+    }
+    found
+}
+
+fn of_profile(profile: &Profile, duration: SimDuration) -> Option<SimDuration> {
+    let (mut within, later): (Vec<_>, Vec<_>) = turning_points(profile).into_iter().partition(|time| *time < duration);
+    let rate = |time: &SimDuration| profile.rate_at(Time::ZERO + *time);
+    let peak = later.into_iter().min_by(|a, b| rate(b).total_cmp(&rate(a)))?;
+
+    within.extend((0..SAMPLES).map(|index| duration.scale(f64::from(index) / f64::from(SAMPLES))));
+    within.push(duration.saturating_sub(SimDuration::from_nanos(1)));
+    (rate(&peak) > HIGHER * within.iter().map(rate).fold(0.0, f64::max)).then_some(peak)
+}
+
+/// The times at which a part of `profile` can first reach its highest value.
+fn turning_points(profile: &Profile) -> Vec<SimDuration> {
+    match profile {
+        Profile::Constant(_) => Vec::new(),
+        Profile::Steps(points) | Profile::Ramp(points) => points.iter().map(|(time, _)| *time).collect(),
+        Profile::Spike { at, rise, .. } => top_of_spike(*at + *rise),
+        Profile::Wave { period, peak_at, .. } => vec![first_crest(*period, *peak_at)],
+        Profile::Shaped { by, .. } => by.iter().flat_map(turning_points_of_shape).collect(),
+        Profile::Sum(parts) => parts.iter().flat_map(turning_points).collect(),
+    }
+}
+
+fn turning_points_of_shape(shape: &Shape) -> Vec<SimDuration> {
+    match shape {
+        Shape::Steps(points) | Shape::Ramp(points) => points.iter().map(|(time, _)| *time).collect(),
+        Shape::Spike { at, rise, .. } => top_of_spike(*at + *rise),
+        Shape::Wave { period, peak_at, .. } => vec![first_crest(*period, *peak_at)],
+    }
+}
+
+/// A spike without `hold` and `fall` is already over at its `top`, so the moment before counts too.
+fn top_of_spike(top: SimDuration) -> Vec<SimDuration> {
+    vec![top, top.saturating_sub(SimDuration::from_millis(1))]
+}
+
+fn first_crest(period: SimDuration, peak_at: SimDuration) -> SimDuration {
+    SimDuration::from_nanos(peak_at.as_nanos() % period.as_nanos())
+}
+
+fn of_recording(counts: &Counts, inputs: &Inputs, duration: SimDuration) -> Option<SimDuration> {
+    let trace = inputs.traces.counts(&counts.file, &counts.column)?;
+    let first = (counts.from.as_nanos() / trace.interval.as_nanos()) as usize;
+    let end = (counts.from + duration).as_nanos().div_ceil(trace.interval.as_nanos()) as usize;
+
+    let highest = *trace.counts.get(first..end)?.iter().max()? as f64;
+    let (index, peak) = trace.counts.iter().enumerate().skip(end).rev().max_by_key(|(_, count)| **count)?;
+    let is_higher = *peak as f64 > HIGHER * highest + NOISE * highest.sqrt();
+    is_higher.then(|| (trace.interval * index as u64).saturating_sub(counts.from))
+}

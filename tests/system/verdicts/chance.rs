@@ -1,0 +1,217 @@
+//! Tests that luck, too few requests or missing traffic cannot decide a verdict.
+
+use crate::support::scratch::Scratch;
+
+const SHOP: &str = r#"Scenario(
+    name: "shop", duration: "2min",
+    services: {
+        "api": (replicas: 5, workers: 64, endpoints: { "get": [Work("5ms"), Call(to: "db", policies: [Timeout("100ms")])] }),
+        "db": (workers: 64, endpoints: { "get": [Work("1ms")] }),
+    },
+    workloads: { "users": (to: "api", rate: "10/s", policies: [Retry(attempts: 3, elsewhere: true), Timeout("200ms")]) },
+    expect: [(slo: "users", good: "99%")],
+)"#;
+
+const STORE: &str = r#"Scenario(
+    name: "store", duration: "1min", regions: { "eu": (zones: 3) }, components: { "kv": Store() },
+    services: { "app": (replicas: 3, workers: None, endpoints: { "put": [Use(of: "kv", to: "put")] }) },
+    workloads: { "users": (to: "app/put", rate: "5/s", keys: Uniform(keys: 100)) },
+    faults: [(what: LoseMembers, target: (component: "kv", zone: 1), when: At("20s"), lasts: "20s")],
+)"#;
+
+const QUEUES: &str = r#"Scenario(
+    name: "queues", duration: "1min", seed: 6,
+    services: { "web": (replicas: 8, workers: 1, balancer: Random(), endpoints: { "get": [Work(Exponential(mean: "100ms"))] }) },
+    workloads: { "users": (to: "web", rate: "32/s") },
+    expect: [(slo: "users", good: "99%", within: "1s")],
+)"#;
+
+const RUN: &str = "run s.ron --no-report --fail-on-inconclusive";
+
+/// A folder in which `s.ron` extends `base` with `fields`.
+fn extend(base: &str, fields: &str) -> Scratch {
+    let scratch = Scratch::new(&std::thread::current().name().unwrap().replace(':', "-"), "base.ron", base);
+    scratch.write("s.ron", &format!(r#"Scenario(extends: "base.ron", {fields})"#));
+    scratch
+}
+
+#[track_caller]
+fn assert_says(scratch: &Scratch, code: i32, command: &str, text: &str) {
+    let output = Vec::from_iter(scratch.expect(code, command).split_whitespace()).join(" ");
+    assert!(output.contains(text), "{output}");
+}
+
+#[test]
+fn a_fault_that_spares_the_database_does_not_pass() {
+    let scratch =
+        extend(SHOP, r#"faults: [(name: "hang", what: Pause, target: (count: 1), when: At("30s"), lasts: "30s")]"#);
+    assert_says(&scratch, 99, RUN, "the fault hang never hit db");
+    assert_says(&scratch, 99, &format!("{RUN} --reps auto"), "FAILED");
+    assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
+}
+
+#[test]
+fn a_test_loses_every_zone() {
+    let fields = r#"regions: { "eu": (zones: 3) }, faults: [(what: LoseZone, when: At("30s"), lasts: "20s")],
+        expect: Replace([(slo: "users", good: "60%")])"#;
+    let scratch = extend(SHOP, fields);
+    assert_says(&scratch, 99, RUN, "never hit zone");
+    assert!(scratch.json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap() >= 9);
+}
+
+#[test]
+fn the_primary_of_a_database_is_a_kind_of_victim() {
+    let fields = r#"components: { "data": Database(replication: Leader(failover: After("10s"))) },
+        services: { "db": (replicas: 7, endpoints: { "get": [Use(of: "data", to: "write")] }) },
+        workloads: { "users": (keys: Uniform(keys: 100)) },
+        faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
+    assert_says(&extend(SHOP, fields), 99, RUN, "never hit the primary of db");
+}
+
+#[test]
+fn a_run_with_many_draws_needs_no_more_replications() {
+    let fields = r#"faults: [(what: Slow(2.0), target: (count: 1), when: Random(mean: "1s"), lasts: "1s")]"#;
+    let scratch = extend(SHOP, fields);
+    assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 1);
+
+    scratch.replace("s.ron", r#"(count: 1), when: Random(mean: "1s")"#, r#"(), when: Random(mean: "20s")"#);
+    assert_says(&scratch, 99, RUN, "of the 45 draws that a pass needs");
+}
+
+#[test]
+fn a_random_fault_near_the_end_is_excused_only_if_others_recover() {
+    let fields = r#"faults: [(what: Pause, target: (service: "db"), when: Random(mean: "4min"), lasts: "40s")],
+        expect: Replace([(slo: "users", good: "50%")])"#;
+    let scratch = extend(SHOP, fields);
+    scratch.expect(0, "test s.ron");
+
+    scratch.replace("s.ron", "40s", "1h");
+    assert_says(&scratch, 99, "test s.ron", "not recovered");
+}
+
+#[test]
+fn a_fault_whose_harm_lies_after_the_end_does_not_pass() {
+    let pod = r#"services: { "db": (pod: (startup: "1min", termination: (pre_stop: "20s"))) }"#;
+    for (fault, at) in [("Crash", "119.6s"), ("Pause", "119.6s"), ("DeletePods", "105s"), ("DeletePods", "99.6s")] {
+        let fields = format!(r#"{pod}, faults: [(what: {fault}, target: (service: "db"), when: At("{at}"))]"#);
+        assert_says(&extend(SHOP, &fields), 99, RUN, "the run ends");
+    }
+}
+
+#[test]
+fn a_hot_shard_gets_many_draws() {
+    let fields = r#"components: { "rows": Database(sharding: Ranges(shards: 16), records: 1600) },
+        services: { "db": (replicas: 16, endpoints: { "get": [Use(of: "rows", to: "write")] }) },
+        workloads: { "users": (keys: Zipf(keys: 1600, exponent: 2.0)) }, expect: [(slo: "users", good: "99.5%")],
+        faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
+    assert_eq!(extend(SHOP, fields).json(99, "test s.ron --cap 64")["tests"][0]["replications"], 64);
+}
+
+#[test]
+fn a_queue_at_102_percent_does_not_pass_by_luck() {
+    let fields = r#"components: { "jobs": Queue(to: "db/get", prefetch: 1) }, services: {
+        "api": (endpoints: { "get": [Use(of: "jobs")] }),
+        "db": (workers: 1, endpoints: { "get": [Work(Exponential(mean: "102ms"))] }) }"#;
+    let scratch = extend(SHOP, fields);
+    for seed in 1..=9 {
+        scratch.expect(99, &format!("{RUN} --duration 5min --seed {seed}"));
+    }
+}
+
+#[test]
+fn five_nines_need_300_000_requests() {
+    for check in [
+        r#"slo: "users", good: "99.999%""#,
+        r#"metric: "availability", above: "99.999%""#,
+        r#"metric: "error_rate", below: "0.001%""#,
+    ] {
+        assert_says(&extend(SHOP, &format!("expect: [({check})]")), 99, RUN, "of about 300,000 that would decide");
+    }
+
+    let scratch = extend(SHOP, r#"expect: [(slo: "users", good: "99.9%")]"#);
+    assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 3);
+}
+
+#[test]
+fn counts_and_maxima_must_hold_in_every_replication() {
+    for (check, reason) in [
+        (r#"metric: "kv.leader_changes", below: 1"#, "the count is not zero in"),
+        (r#"metric: "kv.leaderless.max", below: "900ms""#, "the limit is missed in"),
+    ] {
+        let scratch = extend(STORE, &format!("expect: [({check})]"));
+        assert_says(&scratch, 99, &format!("{RUN} --reps 16"), reason);
+        assert_says(&scratch, 99, RUN, "never hit the leader of kv");
+        assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
+    }
+}
+
+#[test]
+fn a_random_busy_period_does_not_fail_but_a_growing_queue_does() {
+    let scratch = extend(QUEUES, "");
+    assert_says(&scratch, 99, RUN, "INCONCLUSIVE");
+    scratch.expect(0, "test s.ron");
+    drop(scratch);
+
+    let fields =
+        r#"workloads: { "users": (rate: "85/s") }, expect: Replace([(slo: "users", good: "50%", within: "30s")])"#;
+    assert_eq!(extend(QUEUES, fields).json(99, "test s.ron")["tests"][0]["status"], "fail");
+}
+
+#[test]
+fn the_sizes_that_capacity_saves_pass_a_test() {
+    if crate::support::skip_long("commands") {
+        return;
+    }
+
+    let scratch =
+        extend(QUEUES, r#"seed: 1, services: { "web": (replicas: 2) }, workloads: { "users": (rate: "16/s") }"#);
+    scratch.expect(0, "capacity s.ron --for 2x --save saved.ron --fail-on-inconclusive");
+    scratch.expect(0, "test saved.ron");
+}
+
+#[test]
+fn an_outage_does_not_end_because_its_traffic_does() {
+    let release = r#"releases: [(service: "db", when: At("40s"), version: (name: "v2", error_rate: "100%"))]"#;
+    let endless = r#"faults: [(what: Errors("100%"), target: (service: "db"), when: At("40s"))]"#;
+    let cleared = r#"faults: [(what: Errors("100%"), target: (service: "db"), when: At("40s"), lasts: "45s")]"#;
+
+    for rate in [r#"Steps([("0s", "10/s"), ("70s", "0/s")])"#, r#"Ramp([("60s", "10/s"), ("80s", "0/s")])"#] {
+        for (cause, verdict) in [(release, "fail"), (endless, "fail"), (cleared, "inconclusive")] {
+            let check = r#"expect: Replace([(slo: "users", good: "10%")])"#;
+            let scratch = extend(SHOP, &format!(r#"workloads: {{ "users": (rate: {rate}) }}, {cause}, {check}"#));
+            assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], verdict, "{rate}, {cause}");
+        }
+    }
+}
+
+#[test]
+fn a_peak_after_the_end_is_reported() {
+    for load in [
+        r#"rate: Spike(base: "10/s", peak: "50/s", at: "3min", hold: "1min")"#,
+        r#"rate: Ramp([("0s", "10/s"), ("3min", "50/s")])"#,
+        r#"rate: Shaped(rate: "10/s", by: [Steps([("0s", "100%"), ("3min", "300%")])])"#,
+        r#"rate: Wave(mean: "20/s", amplitude: "50%", period: "6min", peak_at: "3min")"#,
+        r#"rate: Remove, arrivals: Counts(file: "load.csv")"#,
+    ] {
+        let scratch = extend(SHOP, &format!(r#"workloads: {{ "users": ({load}) }}"#));
+        scratch.write("load.csv", "t_s,requests\n0,600\n60,600\n120,600\n180,3000\n");
+        assert_says(&scratch, 0, "check s.ron", "the load of users peaks at 3min");
+        assert_says(&scratch, 99, RUN, "the load of users peaks at 3min");
+        scratch.expect(0, &format!("{RUN} --duration 4min"));
+        scratch.expect(0, &format!(r#"{RUN} --set allow=[NoEffect("users")]"#));
+    }
+}
+
+#[test]
+fn a_scenario_with_a_changing_load_stays_a_test_when_it_is_extended() {
+    let spike = SHOP.replace(r#""10/s""#, r#"Spike(base: "10/s", peak: "50/s", at: "1min", hold: "10s")"#);
+    assert_eq!(extend(&spike, "").json(0, "test --list"), serde_json::json!(["base.ron", "s.ron"]));
+    assert_eq!(extend(SHOP, "").json(0, "test --list"), serde_json::json!(["s.ron"]));
+}
+
+#[test]
+fn eight_times_the_errors_are_a_regression() {
+    let fields = r#"services: { "db": (error_rate: "0.01%") }, workloads: { "users": (rate: "300/s", policies: []) }"#;
+    let compare = "compare s.ron --set services.db.error_rate=0.08% --reps 5 --fail-on-regression 5%";
+    assert_says(&extend(SHOP, fields), 4, compare, "regression: good_share of error_rate=0.08% is worse");
+}
