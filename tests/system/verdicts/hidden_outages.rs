@@ -86,7 +86,7 @@ fn a_small_lasting_rise_of_bad_requests_needs_a_check() {
 #[test]
 fn a_release_that_rejects_requests_or_slows_them_down_does_not_pass() {
     let scratch = scratch(
-        "release",
+        "rejecting-release",
         r#"services: {"api": (replicas: 4, workers: None, pod: (termination: (pre_stop: "5s")), endpoints: {
             "get": [Work("20ms")], "reject": [Answer(Invalid)],
         })},
@@ -238,7 +238,7 @@ fn a_run_that_is_slow_throughout_needs_a_latency_check() {
 #[test]
 fn a_release_whose_pods_are_never_ready_does_not_pass() {
     let scratch = scratch(
-        "release",
+        "unready-release",
         r#"services: {"api": (
             replicas: 4, pod: (termination: (pre_stop: "5s")), probes: (readiness: (endpoint: "get", period: "1s")),
             endpoints: {"get": [Work("10ms")]},
