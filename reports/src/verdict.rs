@@ -18,7 +18,12 @@ pub fn reasons(checks: &[Check], conditions: &[Condition]) -> Vec<String> {
     // A run that did not complete has not shown whether it has checks.
     let is_complete = conditions.iter().all(|condition| condition.kind != ConditionKind::Incomplete);
     let no_checks = (is_complete && !has_criteria(checks, conditions)).then(|| NO_CHECKS.to_owned());
-    all.into_iter().map(|(_, text)| text).chain(no_checks).collect()
+    let has_failure = all.iter().any(|(verdict, _)| *verdict == Verdict::Fail);
+    let texts = all.into_iter().map(|(verdict, text)| match verdict {
+        Verdict::Inconclusive if has_failure => format!("undecided: {text}"),
+        _ => text,
+    });
+    texts.chain(no_checks).collect()
 }
 
 /// The conditions that count towards the verdict of a run. A run without checks has none.

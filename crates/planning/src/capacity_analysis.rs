@@ -34,6 +34,8 @@ const BACK_OFF: (f64, u32) = (0.9, 5);
 const NEXT_LIMIT_STRIDE: f64 = 1.3;
 /// It interpolates between two loads that differ by about this factor. Its few replications cannot resolve less.
 const NEXT_LIMIT_STEP: f64 = 1.06;
+/// Each of its loads needs no more replications once it has this many requests.
+const NEXT_LIMIT_REQUESTS: f64 = 200_000.0;
 
 impl Question {
     /// Runs the capacity analysis. If the runner is stopped early, returns the results found so far.
@@ -340,7 +342,10 @@ impl<'a> CapacityAnalysis<'a> {
             return Ok(());
         }
         let (from, stride) = search.likely_start(limit.factor(), grid.index(NEXT_LIMIT_STRIDE).max(1))?;
-        if let Found::Limit(next) = search.roughly(from, stride, 2 * INITIAL_REPLICATIONS)?
+        let requests = from * self.today.metric("run", "", "requests").unwrap_or(0.0);
+        let replications = ((NEXT_LIMIT_REQUESTS / requests).ceil() as u32).clamp(1, 2 * INITIAL_REPLICATIONS);
+
+        if let Found::Limit(next) = search.roughly(from, stride, replications)?
             // More replicas can lower the limit, for example if each one then gets too few requests to notice a fault.
             && next.factor() >= (1.0 - DECISIVE) * limit.factor()
         {

@@ -26,6 +26,13 @@ const QUEUES: &str = r#"Scenario(
     expect: [(slo: "users", good: "99%", within: "1s")],
 )"#;
 
+const ONE_WORKER: &str = r#"Scenario(
+    name: "one worker", duration: "2min", sample_every: "5s",
+    services: { "web": (workers: 1, endpoints: { "get": [Work("10ms")] }) },
+    workloads: { "users": (to: "web", rate: "10/s") },
+    expect: [(slo: "users", good: "99%", within: "1s")],
+)"#;
+
 const RUN: &str = "run s.ron --no-report --fail-on-inconclusive";
 
 /// A folder in which `s.ron` extends `base` with `fields`.
@@ -105,6 +112,100 @@ fn a_hot_shard_gets_many_draws() {
         workloads: { "users": (keys: Zipf(keys: 1600, exponent: 2.0)) }, expect: [(slo: "users", good: "99.5%")],
         faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
     assert_eq!(extend(SHOP, fields).json(99, "test s.ron --cap 64")["tests"][0]["replications"], 64);
+}
+
+/// Asserts that `test` passes on none of six seeds.
+#[track_caller]
+fn assert_never_passes(base: &str, fields: &str) {
+    let seeds = String::from_iter((1..=6).map(|seed| format!(r#""{seed}": (seed: {seed}),"#)));
+    let scratch = extend(base, &format!("{fields}, experiments: {{ {seeds} }}"));
+    assert_says(&scratch, 99, "test s.ron --cap 64", ": 0 passed");
+}
+
+#[test]
+fn a_lucky_repair_time_does_not_pass() {
+    // On average, the database is away for a sixth of the run.
+    let restart = r#"services: { "db": (pod: (startup: Exponential(mean: "20s"))) },
+        faults: [(what: Crash, target: (service: "db"), when: At("10s"))], expect: Replace([(slo: "users", good: "92%")])"#;
+    assert_never_passes(SHOP, restart);
+
+    let election = r#"faults: Replace([(what: LoseMembers, target: (component: "kv"), when: At("20s"), lasts: "20s")]),
+        workloads: { "users": (rate: "50/s") }, expect: [(slo: "users", good: "99.89%", within: "1200ms")]"#;
+    assert_never_passes(STORE, election);
+}
+
+#[test]
+fn a_fault_that_spares_the_busy_pod_does_not_pass() {
+    for victim in ["count: 1", "pod: 3"] {
+        let fields = format!(
+            r#"workloads: {{ "users": (connection: (protocol: Grpc, clients: 1)) }},
+            services: {{ "web": (replicas: 8, balancer: Random()) }},
+            faults: [(what: Errors("100%"), target: (service: "web", {victim}), when: At("30s"), lasts: "24s")]"#
+        );
+        assert_never_passes(ONE_WORKER, &fields);
+    }
+}
+
+#[test]
+fn a_replication_without_its_rare_event_does_not_pass() {
+    for fields in [
+        r#"services: { "web": (endpoints: { "get": [Work(Mixture([(1999, Constant("5ms")), (1, Constant("5s"))]))] }) }"#,
+        r#"workloads: { "users": (arrivals: Bursty(phases: [(factor: "100%", mean: "5min"), (factor: "3000%", mean: "3s")])) }"#,
+        r#"releases: [(service: "web", version: (name: "ok")), (service: "web", version: (name: "bug", error_rate: "100%"))],
+        pipelines: { "main": (teams: { "web": (pushes: At("10s"), changes: { "web ok": 7, "web bug": 3 }) }, jobs: { "ship": (deploy: true) }) }"#,
+        r#"services: { "web": (error_rate: "0.02%") }, expect: [(slo: "users", good: "100%")]"#,
+        r#"duration: "10min", faults: [(what: Errors("100%"), target: (service: "web"), when: Random(mean: "10s"), lasts: "1s")],
+        expect: Replace([(slo: "users", good: "96%", during: Between("60s", "70s"))])"#,
+    ] {
+        assert_never_passes(ONE_WORKER, fields);
+    }
+}
+
+#[test]
+fn one_round_of_a_monkey_is_not_enough() {
+    let fields = r#"services: { "web": (replicas: 200) },
+        faults: [(what: Slow(2.0), target: (service: "web"), when: Monkey(level: 0.3, every: "1h", from: "5s"), lasts: "15s")]"#;
+    assert_says(&extend(ONE_WORKER, fields), 99, RUN, "5 of the 45 draws");
+}
+
+#[test]
+fn percentages_of_faults_and_components_need_enough_requests() {
+    for metric in ["slow.good.during", "pages.hit_ratio"] {
+        let fields = format!(
+            r#"components: {{ "pages": Cache(entries: 10, ttl: "1h") }}, warm_up: "10s",
+            services: {{ "web": (endpoints: {{ "get": [Work("1ms"), Use(of: "pages", steps: [Work("1ms")])] }}) }},
+            workloads: {{ "users": (keys: Uniform(keys: 2)) }}, expect: [(metric: "{metric}", above: "99.999%")],
+            faults: [(name: "slow", what: Slow(2.0), target: (service: "web"), when: At("30s"), lasts: "20s")]"#
+        );
+        assert_says(&extend(ONE_WORKER, &fields), 99, RUN, "of about 300,000 that would decide");
+    }
+}
+
+#[test]
+fn bad_luck_does_not_fail_a_test() {
+    let seeds = String::from_iter((1..=20).map(|seed| format!(r#""{seed}": (seed: {seed}),"#)));
+    for fields in [
+        r#"services: { "web": (error_rate: "0.125%") }, expect: [(metric: "users.failed", below: 3)]"#,
+        r#"duration: "5min", workloads: { "users": (rate: "1/s") }, expect: Replace([(slo: "users", good: "80%")]),
+        faults: [(what: Errors("100%"), target: (service: "web"), when: Random(mean: "20s", until: "260s"), lasts: "1s")]"#,
+    ] {
+        extend(ONE_WORKER, &format!("{fields}, experiments: {{ {seeds} }}")).expect(0, "test s.ron");
+    }
+}
+
+#[test]
+fn a_comparison_that_spares_a_victim_cannot_find_no_difference() {
+    let fields = r#"services: { "api": (replicas: 40) },
+        faults: [(what: Slow(1.1), target: (count: 1), when: At("30s"), lasts: "20s")]"#;
+    let comparison = extend(SHOP, fields).json(0, "compare s.ron --set faults[0].lasts=40s --reps 3 --metric ok_share");
+    assert_eq!(comparison["comparisons"][0]["verdict"], "Inconclusive");
+}
+
+#[test]
+fn a_version_that_crashes_at_random_gets_many_draws() {
+    let fields = r#"allow: [Restarts("api")],
+        releases: [(service: "api", when: At("10s"), version: (name: "v2", crash_after: Exponential(mean: "1h")))]"#;
+    assert_eq!(extend(SHOP, fields).json(0, "test s.ron")["tests"][0]["replications"], 64);
 }
 
 #[test]
@@ -192,9 +293,12 @@ fn a_peak_after_the_end_is_reported() {
         r#"rate: Shaped(rate: "10/s", by: [Steps([("0s", "100%"), ("3min", "300%")])])"#,
         r#"rate: Wave(mean: "20/s", amplitude: "50%", period: "6min", peak_at: "3min")"#,
         r#"rate: Remove, arrivals: Counts(file: "load.csv")"#,
+        r#"rate: Remove, arrivals: Times(file: "times.csv", from: "10s", speed: "200%")"#,
     ] {
         let scratch = extend(SHOP, &format!(r#"workloads: {{ "users": ({load}) }}"#));
         scratch.write("load.csv", "t_s,requests\n0,600\n60,600\n120,600\n180,3000\n");
+        let times = (0..3700).step_by(2).chain(3700..4900).map(|tenths| format!("{}\n", f64::from(tenths) / 10.0));
+        scratch.write("times.csv", &format!("t_s\n{}", String::from_iter(times)));
         assert_says(&scratch, 0, "check s.ron", "the load of users peaks at 3min");
         assert_says(&scratch, 99, RUN, "the load of users peaks at 3min");
         scratch.expect(0, &format!("{RUN} --duration 4min"));

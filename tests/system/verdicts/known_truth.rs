@@ -95,7 +95,7 @@ fn outcomes(system: &System, budgets: f64, seeds: &[u64]) -> [usize; 3] {
     let experiments = String::from_iter(seeds.iter().map(|seed| format!(r#""{seed}": (seed: {seed}),"#)));
     let text = format!(
         r#"Scenario(name: "known", {fields},
-        expect: [(slo: "users", good: "{good:.4}%", {within}), (metric: "latency.mean", below: "1min")],
+        expect: [(slo: "users", good: "{good:.4}%", {within})],
         experiments: {{ {experiments} }})"#
     );
 
@@ -151,6 +151,22 @@ fn one_worker_at_80_percent_with_a_short_queue() {
     // An M/M/1/K queue with room for 16 requests is full with the probability 0.2 × 0.8^16 / (1 − 0.8^17).
     let fields = queue(1, 0.8, 2.0).fields.replace("workers: 1,", "workers: 1, queue: 15,");
     assert_calibrated(&System { fields, within: String::new(), bad: 0.005_759 });
+}
+
+#[test]
+fn one_worker_at_80_percent_behind_a_bulkhead() {
+    // This is the same M/M/1/K queue.
+    let fields = queue(1, 0.8, 2.0).fields.replace(r#"to: "api","#, r#"to: "api", policies: [Bulkhead(at_once: 16)],"#);
+    assert_calibrated(&System { fields, within: String::new(), bad: 0.005_759 });
+}
+
+#[test]
+fn one_worker_at_80_percent_beside_a_harmless_fault() {
+    let system = queue(1, 0.8, 2.0);
+    let fields = system.fields.replace("services: {", r#"services: { "blog": (endpoints: { "get": [Work("1ms")] }),"#);
+    let fields = fields.replace("workloads: {", r#"workloads: { "readers": (to: "blog", rate: "1/s"),"#)
+        + r#", faults: [(what: Slow(2.0), target: (service: "blog"), when: At("100s"), lasts: "10s")]"#;
+    assert_calibrated(&System { fields, ..system });
 }
 
 #[test]

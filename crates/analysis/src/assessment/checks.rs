@@ -34,6 +34,8 @@ use crate::metrics::confidence_intervals::Support;
 use crate::metrics::confidence_intervals::share::Share;
 use crate::metrics::{LEVEL, PROBABILITY};
 
+/// Chance can move a count of independent events by this many standard deviations.
+const COUNT_NOISE: f64 = 3.0;
 const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
                           longer run or more replications";
 const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
@@ -158,6 +160,9 @@ fn may_be_unlucky(samples: &[&CheckSample], found: &CheckEstimate, chance: &Chan
         true
     } else if chance.faults.is_random() {
         could_pass(found.estimate.range) || found.estimate.support == Support::Value && samples.len() == 1
+    } else if rule.is_count && samples.len() == 1 {
+        let count = found.estimate.value;
+        could_pass((count - COUNT_NOISE * count.sqrt(), count + COUNT_NOISE * count.sqrt()))
     } else {
         found.share.is_some_and(|share| could_pass(share.range()))
     }

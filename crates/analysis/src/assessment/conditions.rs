@@ -67,7 +67,8 @@ pub(super) fn assess(replications: &[&Evidence], faults: &Coverage<'_>) -> Vec<A
 
     let pile_ups = pile_ups(replications, &found);
     found.extend(steady_states(replications));
-    found.extend(missed(replications));
+    // A fault that has only hit idle victims so far needs more draws, not another target.
+    found.extend(missed(replications).into_iter().filter(|condition| !faults.has_spared(&condition.subject)));
     found.extend(gaps(replications, &found));
     for condition in faults.conditions() {
         let hit_nothing = found.iter().any(|known| {

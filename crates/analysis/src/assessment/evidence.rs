@@ -20,6 +20,7 @@ use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{DrawnIncident, Ending, Endings};
 use super::pile_up::PileUp;
+use super::random_events;
 use super::random_faults::{self, FaultDraws};
 use super::unknown_ranges::{HEADLINE, RangeEvidence};
 use crate::metrics::check_samples::{self, CheckSample};
@@ -51,6 +52,8 @@ pub struct Evidence {
     /// Whether nothing disturbs the system, so that its only incidents are random busy periods.
     pub(super) is_steady: bool,
     pub(super) random_faults: Vec<FaultDraws>,
+    /// The replications that show enough of the [other random events](random_events).
+    pub(super) replications_needed: u64,
     /// Each store that violated a consistency guarantee, with a description of the violation.
     pub(super) violations: Vec<(String, String)>,
     pub(super) steady_states: Vec<SteadyStateRecord>,
@@ -163,6 +166,7 @@ impl Evidence {
             checks,
             is_steady: endings.is_steady() && incidents.iter().all(|incident| incident.harm() == Harm::Requests),
             random_faults: random_faults::measure(layout, replication),
+            replications_needed: random_events::replications_needed(layout, inputs, replication, values),
             headline: HEADLINE.map(|name| {
                 let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
                 found.map(|own| own.value).filter(|value| value.is_finite())

@@ -11,10 +11,12 @@ use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Workload};
 use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
+use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
 use super::pile_up::{has_constant_load, has_constant_rate};
+use super::random_events::has_standing_queue;
 use super::{IncidentRecord, unfinished_releases};
 use crate::metrics::{LEVEL, Replication};
 
@@ -102,7 +104,45 @@ impl<'a> Endings<'a> {
                 record.begun.as_secs_f64() <= start_s + self.layout.scenario.step().as_secs_f64()
                     && record.ended.is_some_and(|ended| self.end_s - ended.as_secs_f64() < self.grace_s)
             });
-        if is_young || was_just_cleared { Ending::TooRecent } else { Ending::Lasting }
+        if is_young || was_just_cleared {
+            return Ending::TooRecent;
+        }
+
+        self.after_last_fault(incident).unwrap_or(Ending::Lasting)
+    }
+
+    /// The time at which the last fault ended. `None` if one is still active, or if the scenario has releases.
+    fn faults_end_s(&self) -> Option<f64> {
+        let injections = &self.replication.measure.chaos.injections;
+        let ends: Option<Vec<Time>> = injections.iter().map(|record| record.ended).collect();
+        ends?.into_iter().max().filter(|_| self.layout.scenario.releases.is_empty()).map(Time::as_secs_f64)
+    }
+
+    /// How an incident ended that is open only because the traffic is sparse: no request was bad after the last fault.
+    fn after_last_fault(&self, incident: &DegradedPeriod) -> Option<Ending> {
+        let scenario = self.layout.scenario;
+        let from_s = self.faults_end_s()? + scenario.step().as_secs_f64();
+        if incident.harm() != Harm::Requests || self.end_s - self.faults_end_s()? < self.grace_s {
+            return None;
+        }
+
+        let meter = Subject::find(scenario, &incident.kind, &incident.subject)?.meter(&self.replication.measure);
+        let mut good = 0;
+        for (_, outcomes) in meter.steps.iter().zip(&meter.outcomes).filter(|(step, _)| step.end.as_secs_f64() > from_s)
+        {
+            if outcomes.failed + outcomes.late + outcomes.overdue > 0 {
+                return None;
+            }
+            good += outcomes.good;
+        }
+        Some(if good > 0 { Ending::Recovered } else { Ending::Unverified })
+    }
+
+    /// Whether a busy system had been back to normal for a long time, after its last fault, at `from_s`.
+    fn has_settled(&self, from_s: f64) -> bool {
+        self.faults_end_s().is_some_and(|end_s| end_s + self.grace_s < from_s)
+            && has_constant_load(self.layout.scenario)
+            && has_standing_queue(self.replication)
     }
 
     /// How an incident ended whose bad requests stopped at `to_s`. A pause is no recovery if nothing changed that would
@@ -279,7 +319,7 @@ impl<'a> Endings<'a> {
         let budget = index.and_then(|index| self.replication.measure.slow[index].objective.failure_budget);
         let may_be_queue =
             incident.harm() == Harm::Requests && !spans_run && (incident.failed == 0 || budget.is_some());
-        if fault.is_none() && !(may_be_queue && self.is_steady()) {
+        if fault.is_none() && !(may_be_queue && (self.is_steady() || self.has_settled(from_s))) {
             return None;
         }
 

@@ -21,6 +21,7 @@ mod incident_endings;
 mod late_faults;
 mod pile_up;
 mod quota_admission;
+mod random_events;
 mod random_faults;
 pub mod range_search;
 mod replication_count;

@@ -4,25 +4,24 @@
 //! each other, so no interval can reveal the harm. docs/reference/statistics.md derives the numbers.
 
 use gameday_spec::layout::Layout;
-use gameday_spec::schema::Workload;
 use indexmap::IndexMap;
-use models::balance::Balancer;
 use models::chaos::FaultId;
 use models::service::ServiceId;
-use models::spec::{Component, VictimKind};
+use models::spec::VictimKind;
 use serde::{Deserialize, Serialize};
-use sim_core::Distribution;
 use sim_core::condition::{Condition, ConditionKind};
-use sim_core::keys::Keys;
 use sim_core::results::Verdict;
 
 use super::Evidence;
+use super::random_events::varies;
 use crate::metrics::Replication;
 
 /// Harm that one draw in ten causes shows in this many draws with a probability of 99%.
-const MANY_DRAWS: u64 = 45;
-/// The draws that estimate how often each kind is hit, if a run has only one random victim.
-const DRAWS_OF_UNEQUAL: u64 = 10;
+pub(super) const MANY_DRAWS: u64 = 45;
+/// The same for harm that four draws in ten cause.
+pub(super) const SOME_DRAWS: u64 = 10;
+/// The victims of one round of `Monkey` share their time, and their number is one draw. At most this many count.
+const DRAWS_PER_ROUND: u64 = 5;
 /// The draws that measure the spread, if all victims are of one kind.
 const DRAWS_OF_EQUAL: u64 = 4;
 /// The hits on each kind of victim that measure its harm.
@@ -37,10 +36,6 @@ pub(super) struct FaultDraws {
     name: String,
     /// Whether chance decides when or whether the fault occurs.
     has_random_times: bool,
-    /// Whether these are failures that the system has anyway, such as those of spot nodes. A replication is one draw.
-    is_background: bool,
-    /// Whether pods of one kind can differ in how popular their keys are.
-    has_hot_keys: bool,
     /// The time of the last injection as a fraction of the run, if the times are random.
     last_at: Option<f64>,
     /// The number of independent draws.
@@ -60,14 +55,14 @@ struct Hits {
     may_be_impossible: bool,
 }
 
-/// The draws of each random fault in a replication. Spot nodes, and operators whose response time varies, count too.
+/// The draws of each random fault in a replication. An operator whose response time varies counts too.
 pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<FaultDraws> {
     let chaos = &replication.measure.chaos;
 
     let mut found = Vec::new();
     for ((id, spec), name) in (0..).map(FaultId).zip(layout.scenario.injections()).zip(&layout.faults) {
         let has_random_times = spec.when.is_random();
-        let has_random_delay = spec.people.is_some_and(|(_, takes)| !matches!(takes, Distribution::Constant(_)));
+        let has_random_delay = spec.people.is_some_and(|(_, takes)| varies(takes));
         if !(has_random_times || has_random_delay || chaos.draws.contains_key(&id)) {
             continue;
         }
@@ -84,12 +79,11 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
             + chaos.actions.iter().filter(|record| record.action == id).count();
         // Without a count or a percentage, chance decides about each candidate separately.
         let are_independent = spec.target.count.is_none() && spec.target.percent.is_none();
-        let draws = (injections as u64).max(if are_independent { choices.victims } else { 0 });
+        let rounds = injections as u64;
+        let draws = if are_independent { choices.victims.clamp(rounds, DRAWS_PER_ROUND * rounds) } else { rounds };
         let last = chaos.injections.iter().rfind(|record| has_random_times && record.fault == id);
         found.push(FaultDraws {
             name: name.clone(),
-            is_background: false,
-            has_hot_keys: choices.hits.keys().any(|kind| has_hot_keys(layout, *kind)),
             last_at: last.map(|record| record.begun.as_secs_f64() / replication.end.as_secs_f64()),
             has_random_times,
             draws,
@@ -97,34 +91,7 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
             kinds: kinds.collect(),
         });
     }
-
-    for (name, _) in layout.scenario.nodes.iter().filter(|(_, pool)| pool.spot.is_some()) {
-        found.push(FaultDraws {
-            name: format!("spot nodes of {name}"),
-            draws: 1,
-            is_background: true,
-            ..FaultDraws::default()
-        });
-    }
     found
-}
-
-/// Whether some keys are more popular than others, and each pod of this `kind` can have its own keys.
-fn has_hot_keys(layout: &Layout<'_>, kind: VictimKind) -> bool {
-    let scenario = layout.scenario;
-    let id = match kind {
-        VictimKind::Service(id) => id,
-        VictimKind::Group(id) => layout.pods[usize::from(id.0)].service,
-        _ => return false,
-    };
-
-    let is_partitioned = |(name, component): (&String, &Component)| {
-        matches!(component, Component::Stream(_)) || scenario.division(name).is_some_and(|division| division.shards > 1)
-    };
-    let is_skewed = |workload: &Workload| !matches!(workload.keys, None | Some(Keys::Uniform { .. }));
-    let balancer = &scenario.services[usize::from(id.0)].balancer;
-    let routes_by_key = matches!(balancer, Balancer::ConsistentHash(_) | Balancer::CacheAware(_) | Balancer::Script(_));
-    scenario.workloads.values().any(is_skewed) && (routes_by_key || scenario.components.iter().any(is_partitioned))
 }
 
 fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
@@ -165,6 +132,8 @@ pub(super) fn are_late_draws(replications: &[&Evidence], end_too_soon: impl Fn(&
 pub(super) struct Coverage<'a> {
     faults: IndexMap<&'a str, Total<'a>>,
     replications: u64,
+    /// The replications that [other random events](super::random_events) need.
+    replications_needed: u64,
     /// Whether a replication has several random victims, whose combination can matter.
     has_combinations: bool,
 }
@@ -172,8 +141,6 @@ pub(super) struct Coverage<'a> {
 #[derive(Default)]
 struct Total<'a> {
     has_random_times: bool,
-    is_background: bool,
-    has_hot_keys: bool,
     draws: u64,
     /// The kinds of victim that the fault can hit or spare.
     kinds: IndexMap<&'a str, Hits>,
@@ -185,8 +152,6 @@ impl<'a> Coverage<'a> {
         for fault in replications.iter().flat_map(|evidence| &evidence.random_faults) {
             let total = faults.entry(&fault.name).or_default();
             total.has_random_times = fault.has_random_times;
-            total.is_background = fault.is_background;
-            total.has_hot_keys |= fault.has_hot_keys;
             total.draws += fault.draws;
             for (kind, hits) in &fault.kinds {
                 let sum = total.kinds.entry(kind).or_insert(Hits { count: 0, ..*hits });
@@ -205,35 +170,38 @@ impl<'a> Coverage<'a> {
 
         let victims = |evidence: &Evidence| evidence.random_faults.iter().map(|fault| fault.victims).sum::<u64>();
         let has_combinations = replications.iter().any(|evidence| victims(evidence) > 1);
-        Coverage { faults, replications: replications.len() as u64, has_combinations }
+        let replications_needed = replications.iter().map(|evidence| evidence.replications_needed).max().unwrap_or(0);
+        Coverage { faults, replications: replications.len() as u64, replications_needed, has_combinations }
     }
 
-    /// Whether the scenario has a random fault.
+    /// Whether the scenario has a random fault, or another rare random event.
     pub(super) fn is_random(&self) -> bool {
-        !self.faults.is_empty()
+        !self.faults.is_empty() || self.replications_needed > 1
     }
 
     /// Whether chance decides the time or the kind of victim, so that one draw can do far more harm than another.
     pub(super) fn is_uneven(&self) -> bool {
-        self.faults.values().any(|total| total.has_random_times || total.has_hot_keys || !total.kinds.is_empty())
+        self.replications_needed > SOME_DRAWS
+            || self.faults.values().any(|total| total.has_random_times || !total.kinds.is_empty())
     }
 
     /// Whether there were enough draws to show that the harm is not just bad luck.
     pub(super) fn has_enough_draws(&self) -> bool {
-        self.faults.values().all(|total| {
-            if total.has_random_times {
-                return total.draws >= MANY_DRAWS;
-            }
+        self.replications >= self.replications_needed && self.faults.values().all(|total| self.has_draws(total))
+    }
 
-            let needed =
-                match (total.kinds.is_empty(), self.has_combinations || total.is_background || total.has_hot_keys) {
-                    (true, false) => DRAWS_OF_EQUAL,
-                    (false, false) => DRAWS_OF_UNEQUAL,
-                    (_, true) => MANY_DRAWS,
-                };
-            // A fault with a trigger may occur in few replications.
-            total.draws.max(self.replications) >= needed
-        })
+    fn has_draws(&self, total: &Total<'_>) -> bool {
+        if total.has_random_times {
+            return total.draws >= MANY_DRAWS;
+        }
+
+        let needed = match (total.kinds.is_empty(), self.has_combinations) {
+            (true, false) => DRAWS_OF_EQUAL,
+            (false, false) => SOME_DRAWS,
+            (_, true) => MANY_DRAWS,
+        };
+        // A fault with a trigger may occur in few replications.
+        total.draws.max(self.replications) >= needed
     }
 
     /// Whether there were enough draws to show that the lack of harm is not just good luck.
@@ -243,6 +211,11 @@ impl<'a> Coverage<'a> {
             total.kinds.values().all(|hits| hits.count >= needed)
         };
         self.has_enough_draws() && self.faults.values().all(has_hits)
+    }
+
+    /// Whether the fault `name` has occurred, and has spared some kind of victim.
+    pub(super) fn has_spared(&self, name: &str) -> bool {
+        self.faults.get(name).is_some_and(|total| total.draws > 0 && total.kinds.values().any(|hits| hits.count == 0))
     }
 
     /// A condition for each fault whose draws are too few for a pass.

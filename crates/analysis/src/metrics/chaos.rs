@@ -6,13 +6,16 @@ use gameday_engine::measure::cluster::ClusterMeter;
 use gameday_engine::measure::cluster::RecoveryEnd;
 use gameday_spec::layout::Layout;
 use models::self_healing::Affected;
-use sim_core::metric_value::MetricValue;
+use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Table};
 use sim_core::{SimDuration, Time, metric};
 
 use super::achieved_slowdown::achieved_slowdowns;
 use super::{Replication, faults_without_effect, mean};
+
+/// The percentages of good requests before an injection, during it, and after it.
+const GOOD_SHARES: [&str; 3] = [metric::GOOD_BEFORE, metric::GOOD_DURING, "good.after"];
 
 /// The maximum number of targets per injection that a table names.
 const NAMED: usize = 5;
@@ -44,7 +47,7 @@ pub(super) fn metrics(
         list.push(metric(metric::DETECT_MEAN, "s", since(|record| record.detected)).lower());
         list.push(metric(metric::RECOVER_MEAN, "s", since(|record| record.recovered)).lower());
         let shares: Vec<_> = injections.iter().map(|record| good(chaos, record, replication.end)).collect();
-        for (at, name) in [metric::GOOD_BEFORE, metric::GOOD_DURING, "good.after"].into_iter().enumerate() {
+        for (at, name) in GOOD_SHARES.into_iter().enumerate() {
             list.push(metric(name, "%", mean(shares.iter().filter_map(|shares| shares[at]))).higher());
         }
         list.extend(slowdowns.iter().filter(|slowdown| slowdown.fault == index).flat_map(|found| found.metrics(title)));
@@ -60,12 +63,32 @@ pub(super) fn metrics(
 
 /// The percentage of good requests in the minute before an injection, during it, and in the minute after it.
 fn good(chaos: &ChaosMeter, injection: &InjectionRecord, end: Time) -> [Option<f64>; 3] {
+    periods(injection, end).map(|(from, to)| chaos.good(from, to))
+}
+
+/// The number of requests behind `share`, if it is one of the [`GOOD_SHARES`] of a fault.
+pub(super) fn requests_behind(layout: &Layout<'_>, replication: &Replication, share: &Metric) -> Option<u64> {
+    let period = GOOD_SHARES.iter().position(|name| *name == share.name)?;
+    let fault = layout.faults.iter().position(|name| *name == share.subject)?;
+    let chaos = &replication.measure.chaos;
+
+    let mut requests = 0;
+    let mut counted_until = Time::ZERO;
+    for record in chaos.injections.iter().filter(|record| usize::from(record.fault.0) == fault) {
+        let (from, to) = periods(record, replication.end)[period];
+        requests += chaos.counts(from.max(counted_until), to).1;
+        counted_until = counted_until.max(to);
+    }
+    Some(requests)
+}
+
+fn periods(injection: &InjectionRecord, end: Time) -> [(Time, Time); 3] {
     let begun = injection.begun;
     let over = injection.ended.unwrap_or(end);
     // An instantaneous fault is treated as lasting one minute.
     let until = if over == begun { (begun + AROUND).min(end) } else { over };
     let before = Time::from_nanos(begun.as_nanos().saturating_sub(AROUND.as_nanos()));
-    [chaos.good(before, begun), chaos.good(begun, until), chaos.good(until, (until + AROUND).min(end))]
+    [(before, begun), (begun, until), (until, (until + AROUND).min(end))]
 }
 
 fn seconds(time: Time) -> String {

@@ -177,7 +177,7 @@ fn limits_failures(expect: &Expect, metric: &Metric) -> bool {
 }
 
 /// Whether the scenario makes some responses fail by chance, so that a short run may see none of them.
-fn has_random_errors(scenario: &Scenario) -> bool {
+pub(crate) fn has_random_errors(scenario: &Scenario) -> bool {
     let of_services = scenario
         .services
         .values()
@@ -259,7 +259,9 @@ impl Sampler<'_> {
         let of_trials = subject(self.layout, &found.metric).filter(|_| has_trials);
         let sample = CheckSample {
             queue_limit_ms: None,
-            trials: of_trials.map(|subject| self.trials(subject, expect.during)),
+            trials: of_trials
+                .map(|subject| self.trials(subject, expect.during))
+                .or_else(|| self.other_trials(&found.metric)),
             observation: observe(found, values),
             batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
             latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
@@ -276,6 +278,18 @@ impl Sampler<'_> {
 
     fn trials(&self, subject: Subject, during: During) -> u64 {
         tallies(&self.replication.measure, subject, during).iter().map(demand).sum()
+    }
+
+    /// The number of observations behind a percentage of a fault or a component.
+    fn other_trials(&self, metric: &Metric) -> Option<u64> {
+        if metric.kind == "fault" {
+            return super::chaos::requests_behind(self.layout, self.replication, metric);
+        }
+
+        let component = self.layout.scenario.components.get_index_of(&metric.subject)?;
+        let meters = &self.replication.measure.components[component];
+        let meter = meters.iter().find(|meter| meter.reading.name == metric.name)?;
+        matches!(meter.reading.kind, models::component::Kind::Share).then_some(meter.all.weight as u64)
     }
 
     /// For an upper limit on the latency of successful requests, measures the demand that the latency says nothing

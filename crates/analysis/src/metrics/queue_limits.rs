@@ -4,31 +4,47 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
-use models::spec::CallPolicy;
+use models::spec::{CallPolicy, Component};
 use models::world::Gauge;
 use sim_core::SimDuration;
 
 /// A busy period can make a queue this many times as long as its mean.
 const LONGEST_QUEUE: f64 = 30.0;
 
-/// The shortest timeout or deadline. It is zero if a busy period can overflow a queue.
+/// The shortest timeout or deadline. It is zero if a busy period can make requests fail without a delay.
 pub(super) fn shortest(scenario: &Scenario, measure: &Measure) -> Option<SimDuration> {
-    let mut limits = Vec::new();
-    each_call(scenario, &mut |_, _, policies| {
-        for policy in policies {
-            match policy {
-                CallPolicy::Timeout(timeout) => limits.push(timeout.0),
-                CallPolicy::Deadline(deadline) => limits.push(deadline.0),
-                _ => {}
-            }
-        }
-    });
+    let mut limits = Vec::from_iter(scenario.components.values().filter_map(of_component));
+    each_call(scenario, &mut |_, _, policies| limits.extend(policies.iter().filter_map(of_policy)));
 
     for (service, meter) in scenario.services.values().zip(&measure.services) {
         let waiting = meter.gauges[Gauge::Waiting as usize].mean() / meter.gauges[Gauge::Running as usize].mean();
-        if LONGEST_QUEUE * waiting > f64::from(service.queue) {
+        let has_other_limit = service.shedding.is_some() || service.connections.is_some();
+        if LONGEST_QUEUE * waiting > f64::from(service.queue) || waiting > 0.0 && has_other_limit {
             limits.push(SimDuration::ZERO);
         }
     }
     limits.into_iter().min()
+}
+
+/// A policy that is not listed, such as a bulkhead or a plug-in, may reject a call at once.
+fn of_policy(policy: &CallPolicy) -> Option<SimDuration> {
+    match policy {
+        CallPolicy::Timeout(timeout) => Some(timeout.0),
+        CallPolicy::Deadline(deadline) => Some(deadline.0),
+        CallPolicy::Retry(_) | CallPolicy::RetryScript(_) | CallPolicy::Hedge(_) | CallPolicy::ConnectTimeout(_) => {
+            None
+        }
+        _ => Some(SimDuration::ZERO),
+    }
+}
+
+/// A component that is not listed, such as a model server, may reject a request at once.
+fn of_component(component: &Component) -> Option<SimDuration> {
+    match component {
+        Component::Lock(lock) => lock.timeout,
+        Component::Pool(pool) => Some(pool.timeout),
+        Component::PgBouncer(pooler) => Some(pooler.timeout),
+        Component::Cache(_) | Component::Ledger(_) | Component::Database(_) | Component::Store(_) => None,
+        _ => Some(SimDuration::ZERO),
+    }
 }

@@ -194,12 +194,17 @@ impl ChaosMeter {
 
     /// The percentage of good requests that ended between two times, at a resolution of one second.
     pub fn good(&self, from: Time, to: Time) -> Option<f64> {
+        let (good_count, all) = self.counts(from, to);
+        (all > 0).then(|| 100.0 * good_count as f64 / all as f64)
+    }
+
+    /// The numbers of good requests and of all requests behind [`good`](Self::good).
+    pub fn counts(&self, from: Time, to: Time) -> (u64, u64) {
         let place = |time: Time| self.seconds.partition_point(|(bucket, ..)| *bucket < second(time));
         let (from, to) = (place(from), place(to).max(place(from)));
         let sum =
             |(good_count, all), bucket: &(u32, u32, u32)| (good_count + u64::from(bucket.1), all + u64::from(bucket.2));
-        let (good_count, all) = self.seconds[from..to].iter().fold((0, 0), sum);
-        (all > 0).then(|| 100.0 * good_count as f64 / all as f64)
+        self.seconds[from..to].iter().fold((0, 0), sum)
     }
 
     /// The injections that can change the load of `service`, or what its calls return.

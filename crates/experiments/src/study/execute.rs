@@ -135,6 +135,10 @@ impl Work<'_> {
             // Keep only the configurations that need more replications. Skip those that still lack results from another
             // shard, because their precision cannot be judged yet.
             open.retain(|&point| samples[point].len() as u32 == target && !self.is_settled(&samples[point]));
+            // A variant's further replications need their pairs in the baseline.
+            if self.plan.factors.is_empty() && missing == 0 && open.first().is_some_and(|point| *point > 0) {
+                open.insert(0, 0);
+            }
             target = (target + target.div_ceil(2)).min(self.plan.repeat.most());
         }
         Ok(if missing == 0 { Finished::Whole(samples) } else { Finished::Missing(missing) })

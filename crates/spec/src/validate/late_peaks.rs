@@ -1,7 +1,7 @@
 //! Finds the workloads whose peak comes after the end of the run, so that the run does not test it.
 
 use models::spec::Arrivals;
-use models::traffic::{Counts, Profile, Shape};
+use models::traffic::{Counts, Profile, Shape, Times};
 use sim_core::{SimDuration, Time};
 
 use crate::inputs::Inputs;
@@ -14,6 +14,8 @@ const HIGHER: f64 = 1.1;
 const NOISE: f64 = 5.0;
 /// The number of evenly spaced times at which the rate of the run is read, besides its turning points.
 const SAMPLES: u32 = 64;
+/// Recorded arrival times are counted in this many intervals per run.
+const INTERVALS: u64 = 10;
 
 /// The name of each such workload, with a warning.
 pub fn late_peaks<'a>(scenario: &'a Scenario, inputs: &Inputs) -> Vec<(&'a String, Problem)> {
@@ -21,7 +23,8 @@ pub fn late_peaks<'a>(scenario: &'a Scenario, inputs: &Inputs) -> Vec<(&'a Strin
     for (name, workload) in &scenario.workloads {
         let peak = match (&workload.rate, &workload.arrivals) {
             (Some(profile), _) => of_profile(profile, scenario.duration),
-            (None, Arrivals::Counts(counts)) => of_recording(counts, inputs, scenario.duration),
+            (None, Arrivals::Counts(counts)) => of_counts(counts, inputs, scenario.duration),
+            (None, Arrivals::Times(times)) => of_times(times, inputs, scenario.duration),
             _ => None,
         };
 
@@ -73,13 +76,41 @@ fn first_crest(period: SimDuration, peak_at: SimDuration) -> SimDuration {
     SimDuration::from_nanos(peak_at.as_nanos() % period.as_nanos())
 }
 
-fn of_recording(counts: &Counts, inputs: &Inputs, duration: SimDuration) -> Option<SimDuration> {
+fn of_counts(counts: &Counts, inputs: &Inputs, duration: SimDuration) -> Option<SimDuration> {
     let trace = inputs.traces.counts(&counts.file, &counts.column)?;
     let first = (counts.from.as_nanos() / trace.interval.as_nanos()) as usize;
     let end = (counts.from + duration).as_nanos().div_ceil(trace.interval.as_nanos()) as usize;
 
-    let highest = *trace.counts.get(first..end)?.iter().max()? as f64;
-    let (index, peak) = trace.counts.iter().enumerate().skip(end).rev().max_by_key(|(_, count)| **count)?;
-    let is_higher = *peak as f64 > HIGHER * highest + NOISE * highest.sqrt();
-    is_higher.then(|| (trace.interval * index as u64).saturating_sub(counts.from))
+    let replayed = (0..).zip(trace.counts.get(first..)?.iter().copied());
+    let index = first as u64 + later_peak(replayed, (end - first) as u64)?;
+    Some((trace.interval * index).saturating_sub(counts.from))
+}
+
+fn of_times(times: &Times, inputs: &Inputs, duration: SimDuration) -> Option<SimDuration> {
+    let trace = inputs.traces.times(&times.file, &times.column)?;
+    let from = Time::ZERO + times.from;
+    let interval = SimDuration::from_nanos(duration.as_nanos() / INTERVALS);
+    let recorded_ns = interval.scale(times.speed.fraction()).as_nanos().max(1);
+    let index_of = |time: &Time| time.since(from).as_nanos() / recorded_ns;
+
+    let replayed = &trace.times[trace.times.partition_point(|time| *time < from)..];
+    let groups = replayed.chunk_by(|a, b| index_of(a) == index_of(b));
+    let index = later_peak(groups.map(|group| (index_of(&group[0]), group.len() as u64)), INTERVALS)?;
+    Some(interval.scale(index as f64))
+}
+
+/// The index of the highest of the ordered `counts`, if it clearly exceeds all those before the index `end`.
+fn later_peak(counts: impl Iterator<Item = (u64, u64)>, end: u64) -> Option<u64> {
+    let mut highest = 0;
+    let mut peak = (0, 0);
+    for (index, count) in counts {
+        if index < end {
+            highest = highest.max(count);
+        } else if count > peak.1 {
+            peak = (index, count);
+        }
+    }
+
+    let highest = highest as f64;
+    (peak.1 as f64 > HIGHER * highest + NOISE * highest.sqrt()).then_some(peak.0)
 }

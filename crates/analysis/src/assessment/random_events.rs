@@ -1,0 +1,175 @@
+//! Finds the random events, other than the draws of faults, of which a replication has too few to judge them.
+//!
+//! For example, a Raft leader is lost at a fixed time. One random election timeout then decides how long the outage
+//! lasts, however many requests the replication has. docs/reference/statistics.md lists these events.
+
+use gameday_spec::inputs::Inputs;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::{During, Pipeline, Scenario, Step, walk};
+use models::service::ServiceId;
+use models::spec::Arrivals;
+use models::world::Gauge;
+use sim_core::metric_value::MetricValue;
+use sim_core::{Distribution, RequestRng, metric};
+
+use super::random_faults::{MANY_DRAWS, SOME_DRAWS};
+use crate::metrics::Replication;
+use crate::metrics::check_samples::has_random_errors;
+
+/// Pods are not interchangeable if the busiest has this many times the mean load, beyond the noise of its count.
+const UNEVEN_LOAD: f64 = 1.6;
+/// That noise, in standard deviations.
+const NOISE: f64 = 3.0;
+/// A service has a standing queue if this many requests wait per replica in a quarter of the sampling intervals.
+const STANDING_QUEUE: f64 = 0.5;
+/// The number of samples from a part of a `Mixture` that show whether it is long.
+const SAMPLES: usize = 8;
+
+/// The number of replications like this one that have enough of each event. `values` are its metrics.
+pub(super) fn replications_needed(
+    layout: &Layout<'_>,
+    inputs: &Inputs,
+    replication: &Replication,
+    values: &[MetricValue],
+) -> u64 {
+    let scenario = layout.scenario;
+    let is_disturbed = scenario.injections().next().is_some() || !scenario.releases.is_empty();
+
+    let mut needed = 1;
+    if is_disturbed && (has_random_repair(scenario, replication, values) || has_standing_queue(replication)) {
+        needed = SOME_DRAWS;
+    }
+    if has_random_lifetimes(scenario) || hits_unequal_pods(scenario, replication) || has_narrow_check(scenario) {
+        needed = MANY_DRAWS;
+    }
+    if scenario.pipelines.values().any(is_random_pipeline) {
+        needed = needed.max(MANY_DRAWS.div_ceil(replication.measure.pushes.len().max(1) as u64));
+    }
+
+    for expected in bursts(scenario).into_iter().chain(stalls(scenario, inputs, replication)) {
+        needed = needed.max(MANY_DRAWS.min((SOME_DRAWS as f64 / expected).ceil() as u64));
+    }
+    needed
+}
+
+pub(super) fn varies(distribution: &Distribution) -> bool {
+    !matches!(distribution, Distribution::Constant(_))
+}
+
+/// Whether chance decided how long an outage lasted: in an election, the analysis of a release, or a restart.
+fn has_random_repair(scenario: &Scenario, replication: &Replication, values: &[MetricValue]) -> bool {
+    let repairs = ["leader_changes", metric::ROLLED_BACK];
+    if values.iter().any(|value| repairs.contains(&value.metric.name.as_str()) && value.value > 0.0) {
+        return true;
+    }
+
+    let mut times = Vec::from_iter(scenario.nodes.values().map(|pool| &pool.provision));
+    times.extend(scenario.releases.iter().flat_map(|release| &release.version.startup));
+    for pod in scenario.services.values().map(|service| &service.pod) {
+        times.extend(pod.pull.iter().chain(&pod.startup));
+        times.extend(pod.containers.iter().flat_map(|container| &container.startup));
+    }
+    !replication.measure.cluster.recoveries.0.is_empty() && times.into_iter().any(varies)
+}
+
+/// Whether a service is so busy that it has long busy periods. Beside a fault, one replication cannot measure them.
+pub(super) fn has_standing_queue(replication: &Replication) -> bool {
+    replication.measure.services.iter().any(|meter| {
+        let waiting = &meter.gauges[Gauge::Waiting as usize].steps;
+        let limit = STANDING_QUEUE * meter.gauges[Gauge::Running as usize].mean();
+        4 * waiting.iter().filter(|(_, requests)| *requests > limit).count() > waiting.len()
+    })
+}
+
+/// Whether nodes or pods fail by themselves after a random time.
+fn has_random_lifetimes(scenario: &Scenario) -> bool {
+    scenario.nodes.values().any(|pool| pool.spot.is_some())
+        || scenario.releases.iter().flat_map(|release| &release.version.crash_after).any(varies)
+}
+
+/// Whether chance decides if a fault hits the busy pods of a service. Either it selects the victims, or it places the
+/// long-lived connections that make those pods busy.
+fn hits_unequal_pods(scenario: &Scenario, replication: &Replication) -> bool {
+    let chaos = &replication.measure.chaos;
+    let has_connections =
+        scenario.workloads.values().any(|workload| workload.connection.is_some() || workload.clients.is_some())
+            || scenario.services.values().any(|service| !service.upstreams.is_empty())
+            || scenario.components.values().any(|component| component.connects_to().is_some());
+
+    chaos.injections.iter().any(|record| {
+        let fault = &scenario.faults[usize::from(record.fault.0)];
+        let names_a_place = fault.target.pod.is_some() || fault.target.node.is_some() || fault.target.zone.is_some();
+        // A fault at random times gets many draws anyway.
+        let has_few_draws = chaos.draws.contains_key(&record.fault) && !fault.when.is_random();
+        (has_few_draws || names_a_place && has_connections)
+            && record.reach.services.iter().any(|service| has_uneven_load(replication, *service))
+    })
+}
+
+fn has_uneven_load(replication: &Replication, service: ServiceId) -> bool {
+    let index = usize::from(service.0);
+    let attempts = replication.replicas.get(index).into_iter().flatten().map(|(attempts, _)| *attempts as f64);
+
+    let running = replication.measure.services[index].gauges[Gauge::Running as usize].mean();
+    let mean = attempts.clone().sum::<f64>() / running;
+    attempts.fold(0.0, f64::max) > UNEVEN_LOAD * mean + NOISE * mean.sqrt()
+}
+
+/// Whether a check can miss the random harm of a replication. Either it covers only a fixed part of the run, or it
+/// demands 100%, which no number of requests can show.
+fn has_narrow_check(scenario: &Scenario) -> bool {
+    let has_window = scenario.expect.iter().any(|expect| matches!(expect.during, During::Between(..)));
+    let demands_all = scenario.expect.iter().filter_map(|expect| expect.good).any(|good| good.fraction() == 1.0);
+
+    has_window && scenario.injections().any(|spec| spec.when.is_random()) || demands_all && has_random_errors(scenario)
+}
+
+/// Whether chance decides which changes reach production.
+fn is_random_pipeline(pipeline: &Pipeline) -> bool {
+    let mut chances = pipeline.jobs.values().flat_map(|job| [job.flaky.fraction(), job.catches.fraction()]);
+
+    chances.any(|chance| 0.0 < chance && chance < 1.0)
+        || pipeline.teams.values().any(|team| team.pushes.is_random() || team.changes.len() > 1)
+}
+
+/// The expected number of cycles of each workload with `Bursty` arrivals.
+fn bursts(scenario: &Scenario) -> Vec<f64> {
+    let mut expected = Vec::new();
+    for workload in scenario.workloads.values() {
+        if let Arrivals::Bursty(bursty) = &workload.arrivals {
+            let cycle_s: f64 = bursty.phases.iter().map(|phase| phase.mean.as_secs_f64()).sum();
+            expected.push(scenario.duration.as_secs_f64() / cycle_s);
+        }
+    }
+    expected
+}
+
+/// The expected number of draws from each part of a `Mixture` that is long enough to make the waiting requests late.
+fn stalls(scenario: &Scenario, inputs: &Inputs, replication: &Replication) -> Vec<f64> {
+    let measure = &replication.measure;
+    let Some(threshold) = measure.slow.iter().map(|log| log.objective.threshold).min() else { return Vec::new() };
+    let mut rng = RequestRng::new(0);
+
+    let mut expected = Vec::new();
+    for (service, meter) in scenario.services.values().zip(&measure.services) {
+        for steps in service.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                let (Step::Work(Distribution::Mixture(parts)) | Step::Sleep(Distribution::Mixture(parts))) = step
+                else {
+                    return;
+                };
+
+                let total: f64 = parts.iter().map(|(weight, _)| weight).sum();
+                for (weight, part) in parts {
+                    let sampler = part.sampler(&inputs.recordings);
+                    if (0..SAMPLES).any(|_| sampler.draw(&mut rng) > threshold) {
+                        expected.push(meter.attempts as f64 * weight / total);
+                    }
+                }
+            });
+        }
+    }
+
+    expected.retain(|count| *count > 0.0);
+    expected
+}
