@@ -111,7 +111,12 @@ fn a_hot_shard_gets_many_draws() {
         services: { "db": (replicas: 16, endpoints: { "get": [Use(of: "rows", to: "write")] }) },
         workloads: { "users": (keys: Zipf(keys: 1600, exponent: 2.0)) }, expect: [(slo: "users", good: "99.5%")],
         faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
-    assert_eq!(extend(SHOP, fields).json(99, "test s.ron --cap 64")["tests"][0]["replications"], 64);
+    let scratch = extend(SHOP, fields);
+    assert_eq!(scratch.json(99, "test s.ron --cap 64")["tests"][0]["replications"], 64);
+
+    let even_load = r#"workloads: { "batch": (to: "db", rate: "200/s", keys: Uniform(keys: 1600)),"#;
+    scratch.replace("s.ron", "workloads: {", even_load);
+    assert_says(&scratch, 0, "run s.ron --no-report --reps 4 --no-fail", "may be luck");
 }
 
 /// Asserts that `test` passes on none of six seeds.
@@ -153,12 +158,35 @@ fn a_replication_without_its_rare_event_does_not_pass() {
         r#"workloads: { "users": (arrivals: Bursty(phases: [(factor: "100%", mean: "5min"), (factor: "3000%", mean: "3s")])) }"#,
         r#"releases: [(service: "web", version: (name: "ok")), (service: "web", version: (name: "bug", error_rate: "100%"))],
         pipelines: { "main": (teams: { "web": (pushes: At("10s"), changes: { "web ok": 7, "web bug": 3 }) }, jobs: { "ship": (deploy: true) }) }"#,
+        r#"services: { "web": (endpoints: { "export": [Work("5s")] }) },
+        workloads: { "users": (to: "web/get"), "admins": (to: "web/export", rate: "30/h") }"#,
+        r#"services: { "web": (replicas: 3, workers: 500, endpoints: { "get": [Use(of: "row", steps: [Sleep("30ms")])] }) },
+        components: { "row": Lock(session_timeout: "25s") }, faults: [(what: Crash, target: (service: "web", pod: 0), when: At("20s"))]"#,
+        r#"workloads: { "users": (policies: [CircuitBreaker(window: Calls(10), minimum_calls: 10, wait: "30s")]) },
+        faults: [(what: Errors("18%"), target: (service: "web"), when: At("20s"), lasts: "5s")], expect: Replace([(slo: "users", good: "97%")])"#,
         r#"services: { "web": (error_rate: "0.02%") }, expect: [(slo: "users", good: "100%")]"#,
         r#"duration: "10min", faults: [(what: Errors("100%"), target: (service: "web"), when: Random(mean: "10s"), lasts: "1s")],
         expect: Replace([(slo: "users", good: "96%", during: Between("60s", "70s"))])"#,
     ] {
         assert_never_passes(ONE_WORKER, fields);
     }
+}
+
+#[test]
+fn a_busy_period_is_no_precedent_for_a_later_action() {
+    let fields = r#"duration: "5min", services: { "web": (endpoints: { "get": [Work(Exponential(mean: "80ms"))] }) },
+        faults: [(what: Slow(1.1), target: (service: "web"), when: At("10s"), lasts: "10s")],
+        actions: [(do: Scale(service: "web", to: 0), when: At("265s"))], expect: Replace([(slo: "users", good: "70%", within: "1s")])"#;
+    assert_never_passes(ONE_WORKER, fields);
+}
+
+#[test]
+fn a_lucky_request_is_no_recovery_while_its_pod_is_missing() {
+    let fields = r#"components: { "rows": Database(sharding: Ranges(shards: 2), records: 1600) }, sample_every: "10s",
+        services: { "db": (replicas: 2, pod: (startup: "1h"), endpoints: { "get": [Use(of: "rows", to: "write")] }) },
+        workloads: { "users": (rate: Steps([("0s", "10/s"), ("69s", "0.03/s")]), keys: Uniform(keys: 1600)) },
+        faults: [(what: Crash, target: (service: "db", pod: 0), when: At("60s"))], expect: Replace([(slo: "users", good: "70%")])"#;
+    assert_never_passes(SHOP, fields);
 }
 
 #[test]

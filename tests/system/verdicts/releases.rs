@@ -79,8 +79,11 @@ fn a_count_that_passes_by_luck_is_not_confirmed() {
     assert!(code == 0 && output.contains("may be luck"), "{output}");
     assert_eq!(json(&scratch, "run s.ron --no-report --reps auto").1["verdict"], "fail");
     assert_eq!(scratch.code(&["test", "s.ron"]), 99);
+
+    // Whatever the count, the version is promoted in some replications, where its errors then last.
     let (_, summary) = json(&scratch, "run s.ron --no-report --reps auto --set expect[0].below=1000");
-    assert!(summary["verdict"] == "pass" && summary["replications"] == 4, "{summary:#}");
+    assert!(summary["checks"][0]["verdict"] == "pass" && summary["replications"] == 16, "{summary:#}");
+    assert_eq!(summary["conditions"][0]["kind"], "unrecovered");
 }
 
 #[test]

@@ -5,10 +5,12 @@
 //! follows.
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use gameday_engine::measure::objective::SlowBudget;
+use gameday_engine::measure::cluster::RecoveryEnd;
+use gameday_engine::measure::objective::{Objective, SlowBudget};
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Workload};
+use models::spec::{CallPolicy, Component};
 use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
@@ -33,12 +35,20 @@ const COLLAPSE: f64 = 0.25;
 const UNANSWERED_MAX: u64 = 10;
 /// The start or the end of an incident shows only beside this many sampling intervals without it.
 const QUIET_STEPS: f64 = 3.0;
+/// A timeout of up to this many latency thresholds says how long a request may take.
+const SHORT_TIMEOUT: u64 = 3;
 /// An open incident can be this many times as long as its precedent, because two of them can overlap.
 const OVERLAPPING_DRAWS: f64 = 2.0;
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
     GRACE.0.min(GRACE.1 * replication.measure.measured(replication.end).as_secs_f64())
+}
+
+/// Whether a short timeout turns the slow requests of `workload` into failures, which a check limits.
+pub(super) fn timeout_limits_latency(workload: &Workload, objective: Objective) -> bool {
+    let Some(CallPolicy::Timeout(timeout)) = workload.policies.first() else { return false };
+    timeout.0 <= objective.threshold * SHORT_TIMEOUT && objective.failure_budget.is_some()
 }
 
 /// How an incident ended.
@@ -111,18 +121,25 @@ impl<'a> Endings<'a> {
         self.after_last_fault(incident).unwrap_or(Ending::Lasting)
     }
 
-    /// The time at which the last fault ended. `None` if one is still active, or if the scenario has releases.
+    /// The time at which the last fault ended. `None` if one is still active, or if there are releases or actions.
     fn faults_end_s(&self) -> Option<f64> {
+        if !self.layout.scenario.releases.is_empty() || !self.replication.measure.chaos.actions.is_empty() {
+            return None;
+        }
+
         let injections = &self.replication.measure.chaos.injections;
         let ends: Option<Vec<Time>> = injections.iter().map(|record| record.ended).collect();
-        ends?.into_iter().max().filter(|_| self.layout.scenario.releases.is_empty()).map(Time::as_secs_f64)
+        ends?.into_iter().max().map(Time::as_secs_f64)
     }
 
     /// How an incident ended that is open only because the traffic is sparse: no request was bad after the last fault.
     fn after_last_fault(&self, incident: &DegradedPeriod) -> Option<Ending> {
         let scenario = self.layout.scenario;
         let from_s = self.faults_end_s()? + scenario.step().as_secs_f64();
-        if incident.harm() != Harm::Requests || self.end_s - self.faults_end_s()? < self.grace_s {
+        if incident.harm() != Harm::Requests
+            || self.end_s - self.faults_end_s()? < self.grace_s
+            || self.has_open_repair(self.end_s)
+        {
             return None;
         }
 
@@ -138,9 +155,20 @@ impl<'a> Endings<'a> {
         Some(if good > 0 { Ending::Recovered } else { Ending::Unverified })
     }
 
-    /// Whether a busy system had been back to normal for a long time, after its last fault, at `from_s`.
+    /// Whether a pod or a node that failed before `time_s` is still not back at the end.
+    fn has_open_repair(&self, time_s: f64) -> bool {
+        let mut recoveries = self.replication.measure.cluster.recoveries.0.iter();
+        recoveries.any(|(_, (recovery, end))| {
+            matches!(end, RecoveryEnd::Unfinished) && recovery.incident.since.as_secs_f64() <= time_s
+        })
+    }
+
+    /// Whether a busy system is steady again at `from_s`: its faults are long over, and have changed no pod.
     fn has_settled(&self, from_s: f64) -> bool {
+        let cluster = &self.replication.measure.cluster;
         self.faults_end_s().is_some_and(|end_s| end_s + self.grace_s < from_s)
+            && cluster.recoveries.0.is_empty()
+            && cluster.scalings.0.is_empty()
             && has_constant_load(self.layout.scenario)
             && has_standing_queue(self.replication)
     }
@@ -189,10 +217,18 @@ impl<'a> Endings<'a> {
         self.is_undisturbed()
             && self.layout.scenario.expect.iter().all(|expect| expect.during == During::Whole)
             && (incident.failed == 0 || objective.failure_budget.is_some())
-            && (incident.late == 0 || objective.slow_budget != SlowBudget::Unstated || self.limits_latency())
+            && (incident.late == 0 || objective.slow_budget != SlowBudget::Unstated || self.limits_latency(index))
     }
 
-    fn limits_latency(&self) -> bool {
+    /// Whether anything says how long the requests of `workload` may take.
+    fn limits_latency(&self, workload: usize) -> bool {
+        if timeout_limits_latency(
+            &self.layout.scenario.workloads[workload],
+            self.replication.measure.slow[workload].objective,
+        ) {
+            return true;
+        }
+
         self.layout.scenario.expect.iter().any(|expect| {
             let is_of_latency = |name: &String| name.contains("latency") || name.ends_with("p50");
             expect.below.is_some() && expect.metric.as_ref().is_some_and(is_of_latency)
@@ -250,12 +286,14 @@ impl<'a> Endings<'a> {
         // A component can fill up or stall for good, whereas a plain queue has no state but its length.
         let has_only_queues = scenario.components.is_empty();
         let objective = measure.slow[index].objective;
-        let is_mild = has_only_queues && (incident.failed as f64) < COLLAPSE * incident.ended as f64;
+        let has_no_data =
+            scenario.components.values().all(|part| matches!(part, Component::Pool(_) | Component::Lock(_)));
+        let is_mild = has_no_data && (incident.failed as f64) < COLLAPSE * incident.ended as f64;
         let is_brief = has_only_queues && self.end_s - from_s < CHRONIC.0 * self.end_s;
         let accepts_failures = incident.failed == 0 || objective.failure_budget.is_some() && (is_young || is_mild);
         let accepts_delays = incident.late == 0
             || objective.slow_budget != SlowBudget::Unstated
-            || self.limits_latency()
+            || self.limits_latency(index)
             || is_brief
             || self.has_comparable_recovery(incident);
         accepts_failures && accepts_delays
@@ -296,7 +334,11 @@ impl<'a> Endings<'a> {
         let has_cause = self.has_faulty_pods || !was_cleared && injections.iter().any(|record| record.ended.is_none());
         // While the cause is still there, a few requests can be good by luck.
         let luck = libm::pow(1.0 - incident.share().min(1.0), good as f64);
-        if has_cause && luck > 1.0 - LEVEL { Some(Ending::Lasting) } else { (good == 0).then_some(Ending::Unverified) }
+        let may_be_luck = luck > 1.0 - LEVEL;
+        if has_cause && may_be_luck {
+            return Some(Ending::Lasting);
+        }
+        (good == 0 || may_be_luck && self.has_open_repair(to_s)).then_some(Ending::Unverified)
     }
 
     /// Describes an incident that chance started: one that began during or just after a temporary fault at a random

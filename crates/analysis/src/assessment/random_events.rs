@@ -3,18 +3,22 @@
 //! For example, a Raft leader is lost at a fixed time. One random election timeout then decides how long the outage
 //! lasts, however many requests the replication has. docs/reference/statistics.md lists these events.
 
+use gameday_engine::measure::Tally;
 use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
+use gameday_spec::layout::{Layout, each_call};
 use gameday_spec::schema::{During, Pipeline, Scenario, Step, walk};
+use models::balance::Balancer;
+use models::outcome::Outcome;
 use models::service::ServiceId;
-use models::spec::Arrivals;
+use models::spec::{Arrivals, CallPolicy, Component, Disruption};
 use models::world::Gauge;
+use sim_core::keys::Keys;
 use sim_core::metric_value::MetricValue;
-use sim_core::{Distribution, RequestRng, metric};
+use sim_core::units::Ratio;
+use sim_core::{Distribution, RequestRng, SimDuration, metric};
 
 use super::random_faults::{MANY_DRAWS, SOME_DRAWS};
 use crate::metrics::Replication;
-use crate::metrics::check_samples::has_random_errors;
 
 /// Pods are not interchangeable if the busiest has this many times the mean load, beyond the noise of its count.
 const UNEVEN_LOAD: f64 = 1.6;
@@ -22,7 +26,7 @@ const UNEVEN_LOAD: f64 = 1.6;
 const NOISE: f64 = 3.0;
 /// A service has a standing queue if this many requests wait per replica in a quarter of the sampling intervals.
 const STANDING_QUEUE: f64 = 0.5;
-/// The number of samples from a part of a `Mixture` that show whether it is long.
+/// The number of samples that show whether a step can take long.
 const SAMPLES: usize = 8;
 
 /// The number of replications like this one that have enough of each event. `values` are its metrics.
@@ -39,14 +43,19 @@ pub(super) fn replications_needed(
     if is_disturbed && (has_random_repair(scenario, replication, values) || has_standing_queue(replication)) {
         needed = SOME_DRAWS;
     }
-    if has_random_lifetimes(scenario) || hits_unequal_pods(scenario, replication) || has_narrow_check(scenario) {
+    if has_random_lifetimes(scenario)
+        || hits_unequal_pods(scenario, replication)
+        || has_narrow_check(scenario)
+        || has_random_reaction(scenario, replication)
+        || has_unseen_stall(scenario, inputs, replication)
+    {
         needed = MANY_DRAWS;
     }
     if scenario.pipelines.values().any(is_random_pipeline) {
         needed = needed.max(MANY_DRAWS.div_ceil(replication.measure.pushes.len().max(1) as u64));
     }
 
-    for expected in bursts(scenario).into_iter().chain(stalls(scenario, inputs, replication)) {
+    for expected in bursts(scenario) {
         needed = needed.max(MANY_DRAWS.min((SOME_DRAWS as f64 / expected).ceil() as u64));
     }
     needed
@@ -102,8 +111,25 @@ fn hits_unequal_pods(scenario: &Scenario, replication: &Replication) -> bool {
         // A fault at random times gets many draws anyway.
         let has_few_draws = chaos.draws.contains_key(&record.fault) && !fault.when.is_random();
         (has_few_draws || names_a_place && has_connections)
-            && record.reach.services.iter().any(|service| has_uneven_load(replication, *service))
+            && record
+                .reach
+                .services
+                .iter()
+                .any(|service| has_uneven_load(replication, *service) || has_hot_keys(scenario, *service))
     })
+}
+
+/// Whether one workload can favour some pods of `service`, although the load of the others hides that.
+fn has_hot_keys(scenario: &Scenario, service: ServiceId) -> bool {
+    let is_skewed =
+        scenario.workloads.values().any(|workload| !matches!(workload.keys, None | Some(Keys::Uniform { .. })));
+    let has_shards =
+        scenario.components.keys().filter_map(|name| scenario.division(name)).any(|division| division.shards > 1);
+    let has_partitions = scenario.components.values().any(|component| matches!(component, Component::Stream(_)));
+    let balancer = &scenario.services[usize::from(service.0)].balancer;
+    let routes_by_key = matches!(balancer, Balancer::ConsistentHash(_) | Balancer::CacheAware(_) | Balancer::Script(_));
+
+    scenario.workloads.len() > 1 && is_skewed && (has_shards || has_partitions || routes_by_key)
 }
 
 fn has_uneven_load(replication: &Replication, service: ServiceId) -> bool {
@@ -119,17 +145,20 @@ fn has_uneven_load(replication: &Replication, service: ServiceId) -> bool {
 /// demands 100%, which no number of requests can show.
 fn has_narrow_check(scenario: &Scenario) -> bool {
     let has_window = scenario.expect.iter().any(|expect| matches!(expect.during, During::Between(..)));
-    let demands_all = scenario.expect.iter().filter_map(|expect| expect.good).any(|good| good.fraction() == 1.0);
+    let has_steady_errors = scenario.services.values().any(|service| is_uncertain(service.error_rate));
+    let forbids_random_errors = scenario.expect.iter().any(|expect| {
+        let sees_injected_errors = expect.during != During::BeforeFaults && injects_random_errors(scenario);
+        expect.good == Some(Ratio::ONE) && (has_steady_errors || sees_injected_errors)
+    });
 
-    has_window && scenario.injections().any(|spec| spec.when.is_random()) || demands_all && has_random_errors(scenario)
+    has_window && scenario.injections().any(|spec| spec.when.is_random()) || forbids_random_errors
 }
 
 /// Whether chance decides which changes reach production.
 fn is_random_pipeline(pipeline: &Pipeline) -> bool {
-    let mut chances = pipeline.jobs.values().flat_map(|job| [job.flaky.fraction(), job.catches.fraction()]);
+    let mut chances = pipeline.jobs.values().flat_map(|job| [job.flaky, job.catches]);
 
-    chances.any(|chance| 0.0 < chance && chance < 1.0)
-        || pipeline.teams.values().any(|team| team.pushes.is_random() || team.changes.len() > 1)
+    chances.any(is_uncertain) || pipeline.teams.values().any(|team| team.pushes.is_random() || team.changes.len() > 1)
 }
 
 /// The expected number of cycles of each workload with `Bursty` arrivals.
@@ -144,32 +173,64 @@ fn bursts(scenario: &Scenario) -> Vec<f64> {
     expected
 }
 
-/// The expected number of draws from each part of a `Mixture` that is long enough to make the waiting requests late.
-fn stalls(scenario: &Scenario, inputs: &Inputs, replication: &Replication) -> Vec<f64> {
+/// Whether a service has a step that can make other requests late, but has had almost no slow call. For example, a rare
+/// export takes 5 s on its only worker.
+fn has_unseen_stall(scenario: &Scenario, inputs: &Inputs, replication: &Replication) -> bool {
     let measure = &replication.measure;
-    let Some(threshold) = measure.slow.iter().map(|log| log.objective.threshold).min() else { return Vec::new() };
-    let mut rng = RequestRng::new(0);
+    let Some(threshold) = measure.slow.iter().map(|log| log.objective.threshold).min() else { return false };
 
-    let mut expected = Vec::new();
-    for (service, meter) in scenario.services.values().zip(&measure.services) {
+    scenario.services.values().zip(&measure.services).any(|(service, meter)| {
+        let mut has_long_step = false;
         for steps in service.endpoints.values() {
             walk("", steps, &mut |_, step| {
-                let (Step::Work(Distribution::Mixture(parts)) | Step::Sleep(Distribution::Mixture(parts))) = step
-                else {
-                    return;
-                };
-
-                let total: f64 = parts.iter().map(|(weight, _)| weight).sum();
-                for (weight, part) in parts {
-                    let sampler = part.sampler(&inputs.recordings);
-                    if (0..SAMPLES).any(|_| sampler.draw(&mut rng) > threshold) {
-                        expected.push(meter.attempts as f64 * weight / total);
-                    }
+                if let Step::Work(time) | Step::Sleep(time) = step {
+                    has_long_step |= can_exceed(time, threshold, inputs);
                 }
             });
         }
+        has_long_step && slow_calls(&meter.calls.total(), threshold) < SOME_DRAWS as f64
+    })
+}
+
+fn can_exceed(time: &Distribution, threshold: SimDuration, inputs: &Inputs) -> bool {
+    if let Distribution::Mixture(parts) = time {
+        return parts.iter().any(|(_, part)| can_exceed(part, threshold, inputs));
     }
 
-    expected.retain(|count| *count > 0.0);
-    expected
+    let sampler = time.sampler(&inputs.recordings);
+    let mut rng = RequestRng::new(0);
+    (0..SAMPLES).any(|_| sampler.draw(&mut rng) > threshold)
+}
+
+fn slow_calls(calls: &Tally, threshold: SimDuration) -> f64 {
+    let [succeeded, fast] = [None, Some(threshold)].map(|limit| calls.success_ratio(limit).unwrap_or(0.0));
+    (succeeded - fast) * calls.ended() as f64 + calls.count(Outcome::Timeout) as f64
+}
+
+/// Whether chance decides if a fault sets off a long reaction: a lost pod may hold a lock, and a few random errors may
+/// open a circuit breaker or eject a pod.
+fn has_random_reaction(scenario: &Scenario, replication: &Replication) -> bool {
+    let mut has_tripwire =
+        scenario.services.values().any(|service| service.health.is_some() || service.outliers.is_some());
+    each_call(scenario, &mut |_, _, policies| {
+        has_tripwire |= policies.iter().any(|policy| matches!(policy, CallPolicy::CircuitBreaker(_)));
+    });
+
+    let has_lock = scenario.components.values().any(|component| matches!(component, Component::Lock(_)));
+    let hits_pods = replication.measure.chaos.injections.iter().any(|record| !record.reach.pods.is_empty());
+    has_tripwire && injects_random_errors(scenario) || has_lock && hits_pods
+}
+
+fn is_uncertain(chance: Ratio) -> bool {
+    0.0 < chance.fraction() && chance.fraction() < 1.0
+}
+
+/// Whether a fault or a release makes some requests fail, but not all.
+fn injects_random_errors(scenario: &Scenario) -> bool {
+    let of_faults = scenario.faults.iter().filter_map(|fault| match &fault.what {
+        Disruption::Errors(errors) => Some(errors.0),
+        Disruption::BrownOut(brown_out) => Some(brown_out.errors),
+        _ => None,
+    });
+    of_faults.chain(scenario.releases.iter().map(|release| release.version.error_rate)).any(is_uncertain)
 }

@@ -179,7 +179,7 @@ impl<'a> Coverage<'a> {
         !self.faults.is_empty() || self.replications_needed > 1
     }
 
-    /// Whether chance decides the time or the kind of victim, so that one draw can do far more harm than another.
+    /// Whether one replication can have far more harm than another: by the time or victim of a fault, or a rare event.
     pub(super) fn is_uneven(&self) -> bool {
         self.replications_needed > SOME_DRAWS
             || self.faults.values().any(|total| total.has_random_times || !total.kinds.is_empty())

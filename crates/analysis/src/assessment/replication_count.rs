@@ -9,8 +9,8 @@ use super::{AssessedCheck, Assessment};
 
 /// The default limit on the replications.
 const CAP: u32 = 200;
-/// The same if chance decides the time or the kind of victim of a fault. A rare victim needs many draws.
-const CAP_WITH_RANDOM_FAULTS: u32 = 1_000;
+/// The same if a few replications can have most of the harm.
+const CAP_WITH_RARE_HARM: u32 = 1_000;
 /// The factor by which the replications grow. Few looks at the data keep a lucky streak from ending the test.
 const GROWTH: u32 = 4;
 
@@ -56,7 +56,7 @@ impl Assessment {
 
     /// The number of replications to assess next. `None` if the verdict stands, or if `cap` or its default is too low.
     pub fn next_replications(&self, cap: Option<u32>) -> Option<u32> {
-        let cap = cap.unwrap_or(if self.luck.has_uneven_faults { CAP_WITH_RANDOM_FAULTS } else { CAP });
+        let cap = cap.unwrap_or(if self.luck.has_uneven_faults { CAP_WITH_RARE_HARM } else { CAP });
         if self.replications >= cap || !(self.needs_replications() || self.needs_confirmation()) {
             return None;
         }
@@ -79,6 +79,11 @@ impl Assessment {
     pub fn rests_on_few_draws(&self) -> bool {
         let is_open = if self.verdict == Verdict::Fail { self.luck.explains_failures } else { self.luck.lacks_draws };
         self.luck.has_uneven_faults && is_open
+    }
+
+    /// Whether the replications may all have missed a rare event, such as a hit on the victim that matters.
+    pub fn may_miss_harm(&self) -> bool {
+        self.luck.has_uneven_faults && self.luck.lacks_draws
     }
 
     fn open_checks(&self) -> impl Iterator<Item = &AssessedCheck> {

@@ -177,7 +177,7 @@ fn limits_failures(expect: &Expect, metric: &Metric) -> bool {
 }
 
 /// Whether the scenario makes some responses fail by chance, so that a short run may see none of them.
-pub(crate) fn has_random_errors(scenario: &Scenario) -> bool {
+fn has_random_errors(scenario: &Scenario) -> bool {
     let of_services = scenario
         .services
         .values()

@@ -6,7 +6,6 @@ use gameday_analysis::assessment::Assessment;
 use gameday_analysis::metrics::names::Catalogue;
 use gameday_analysis::metrics::{PROBABILITY, over_replications};
 use indexmap::IndexMap;
-use sim_core::condition::ConditionKind;
 use sim_core::digest::Digest;
 use sim_core::metric;
 use sim_core::metric_value::{Better, Metric};
@@ -59,10 +58,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let assessed = plan.groups.iter().flatten().filter_map(|point| Some((*point, assessment(&samples[*point])?)));
     let assessed: BTreeMap<usize, Assessment> = assessed.collect();
     // Pairs that have all spared the victim that matters agree with each other, whatever the true difference.
-    let lacks_draws = |point: usize| {
-        let conditions = assessed.get(&point).map_or(&[][..], Assessment::conditions);
-        conditions.iter().any(|condition| condition.kind == ConditionKind::Chance)
-    };
+    let lacks_draws = |point: usize| assessed.get(&point).is_some_and(Assessment::may_miss_harm);
     for comparison in &mut comparisons {
         if comparison.verdict == Verdict::NoDifference
             && (lacks_draws(comparison.baseline) || lacks_draws(comparison.other))
