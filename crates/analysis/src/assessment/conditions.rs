@@ -19,6 +19,9 @@ use super::random_faults::{Coverage, are_late_draws};
 
 /// This many replications show whether the busy periods of a steady system recover.
 const BUSY_PERIOD_REPLICATIONS: usize = 16;
+/// A random incident that is open in at most `OUTLIERS_MAX` replications can be bad luck, until there are this many.
+const OUTLIER_REPLICATIONS: usize = 200;
+const OUTLIERS_MAX: usize = 2;
 
 /// A condition, with what a search needs to move towards a pass.
 pub(super) struct AssessedCondition {
@@ -46,12 +49,14 @@ pub(super) fn assess(replications: &[&Evidence], faults: &Coverage<'_>) -> Vec<A
     }
     let mut found = Vec::from_iter(abort(replications));
     let mut unlucky = Vec::new();
-    for (condition, draw) in incidents(replications) {
+    for (condition, draw, count) in incidents(replications) {
+        // The longest of many random incidents has no precedent yet. More replications can show one.
+        let is_outlier = count <= OUTLIERS_MAX && replications.len() < OUTLIER_REPLICATIONS;
         let is_settled = |draw: DrawnIncident| match draw.fault {
             Some(_) => faults.has_enough_draws() && replications.len() > 1,
             None => replications.len() >= BUSY_PERIOD_REPLICATIONS,
         };
-        if !draw.is_none_or(is_settled) {
+        if draw.is_some_and(|draw| is_outlier || !is_settled(draw)) {
             unlucky.push(condition.clone());
         }
         found.push(condition);
@@ -101,8 +106,8 @@ fn unless_allowed(is_allowed: bool, condition: Condition) -> Condition {
     if is_allowed { condition.allowed() } else { condition }
 }
 
-/// The incidents that have not recovered, each with its draw if chance started it.
-fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident>)> {
+/// The incidents that have not recovered, each with its draw if chance started it, and its number of replications.
+fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident>, usize)> {
     let all = || replications.iter().flat_map(|evidence| &evidence.incidents);
     // Busy periods can fill one replication by chance. If they are chronic, they fill most.
     let is_chronic = |incident: &IncidentRecord| incident.ending >= Ending::Chronic;
@@ -129,7 +134,7 @@ fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident
     }
 
     open.into_values()
-        .map(|(worst, indices)| (incident(worst, indices.len(), replications.len()), worst.draw))
+        .map(|(worst, indices)| (incident(worst, indices.len(), replications.len()), worst.draw, indices.len()))
         .collect()
 }
 

@@ -17,7 +17,7 @@ use sim_core::metric_value::MetricValue;
 use sim_core::results::{DegradedPeriod, Verdict};
 
 use super::evidence::whole_seconds;
-use super::incident_endings::{Ending, Endings, grace_s, timeout_limits_latency};
+use super::incident_endings::{Ending, Endings, grace_s};
 use super::pile_up::saturated;
 use super::{restart_loops, unfinished_releases};
 use crate::metrics::check_samples::CheckSample;
@@ -191,13 +191,14 @@ fn recurring_outages(layout: &Layout<'_>, replication: &Replication) -> Vec<Hidd
     let mut checked = layout.scenario.expect.iter().filter_map(|expect| expect.metric.as_deref());
     let limits_tail = checked.any(|name| name.contains("latency.") && !name.ends_with("p50"));
     let workloads = layout.scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow);
-    let recurring = workloads.filter_map(|((name, meter), log)| {
+    let endings = Endings::new(layout, replication, &[]);
+    let recurring = workloads.enumerate().filter_map(|(index, ((name, meter), log))| {
         let is_own =
             |own: &&DegradedPeriod| own.harm() == Harm::Requests && (own.subject == *name || own.kind == "run");
         let incidents = detect_incidents(layout, replication).iter().filter(is_own).count();
         let total = |count: fn(&Outcomes) -> u64| meter.outcomes.iter().map(count).sum::<u64>() as f64;
         let [failed, late] = [total(|own| own.failed), total(|own| own.late)].map(|own| own / total(Outcomes::all));
-        let limits_tail = limits_tail || timeout_limits_latency(&layout.scenario.workloads[name], log.objective);
+        let limits_tail = limits_tail || endings.has_mild_queues(index);
         let (share, what, missing) = if failed >= RECURRING.1 && log.objective.failure_budget.is_none() {
             (failed, "fail".to_owned(), STATE_FAILURES)
         } else if late >= RECURRING.1 && log.objective.slow_budget == SlowBudget::Unstated && !limits_tail {

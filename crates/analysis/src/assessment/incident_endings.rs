@@ -6,11 +6,11 @@
 
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::cluster::RecoveryEnd;
-use gameday_engine::measure::objective::{Objective, SlowBudget};
+use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Workload};
-use models::spec::{CallPolicy, Component};
+use models::spec::Component;
 use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
@@ -35,20 +35,12 @@ const COLLAPSE: f64 = 0.25;
 const UNANSWERED_MAX: u64 = 10;
 /// The start or the end of an incident shows only beside this many sampling intervals without it.
 const QUIET_STEPS: f64 = 3.0;
-/// A timeout of up to this many latency thresholds says how long a request may take.
-const SHORT_TIMEOUT: u64 = 3;
 /// An open incident can be this many times as long as its precedent, because two of them can overlap.
 const OVERLAPPING_DRAWS: f64 = 2.0;
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
     GRACE.0.min(GRACE.1 * replication.measure.measured(replication.end).as_secs_f64())
-}
-
-/// Whether a short timeout turns the slow requests of `workload` into failures, which a check limits.
-pub(super) fn timeout_limits_latency(workload: &Workload, objective: Objective) -> bool {
-    let Some(CallPolicy::Timeout(timeout)) = workload.policies.first() else { return false };
-    timeout.0 <= objective.threshold * SHORT_TIMEOUT && objective.failure_budget.is_some()
 }
 
 /// How an incident ended.
@@ -217,18 +209,26 @@ impl<'a> Endings<'a> {
         self.is_undisturbed()
             && self.layout.scenario.expect.iter().all(|expect| expect.during == During::Whole)
             && (incident.failed == 0 || objective.failure_budget.is_some())
-            && (incident.late == 0 || objective.slow_budget != SlowBudget::Unstated || self.limits_latency(index))
+            && (incident.late == 0
+                || objective.slow_budget != SlowBudget::Unstated
+                || self.limits_latency()
+                || self.has_mild_queues(index))
     }
 
-    /// Whether anything says how long the requests of `workload` may take.
-    fn limits_latency(&self, workload: usize) -> bool {
-        if timeout_limits_latency(
-            &self.layout.scenario.workloads[workload],
-            self.replication.measure.slow[workload].objective,
-        ) {
-            return true;
-        }
+    /// Whether the slow requests of `workload` come from plain queues in a steady system, and none is far too slow. The
+    /// check on its failures then says enough.
+    pub(super) fn has_mild_queues(&self, workload: usize) -> bool {
+        let scenario = self.layout.scenario;
+        let measure = &self.replication.measure;
 
+        self.is_steady()
+            && scenario.components.is_empty()
+            && scenario.workloads[workload].users.is_none()
+            && measure.slow[workload].objective.failure_budget.is_some()
+            && measure.workloads[workload].outcomes.iter().all(|outcomes| outcomes.severe == 0)
+    }
+
+    fn limits_latency(&self) -> bool {
         self.layout.scenario.expect.iter().any(|expect| {
             let is_of_latency = |name: &String| name.contains("latency") || name.ends_with("p50");
             expect.below.is_some() && expect.metric.as_ref().is_some_and(is_of_latency)
@@ -275,7 +275,8 @@ impl<'a> Endings<'a> {
         let still_responds = silence.clone().map(|step| step.begun).sum::<u64>() < UNANSWERED_MAX
             && silence.map(|step| step.length.as_secs_f64()).sum::<f64>() < self.grace_s;
         let is_at_rest =
-            self.is_undisturbed() && measure.cluster.recoveries.0.is_empty() && has_constant_load(scenario);
+            self.is_undisturbed() && measure.cluster.recoveries.0.is_empty() && has_constant_load(scenario)
+                || incident.from_s.is_some_and(|from_s| self.has_settled(from_s));
         if incident.harm() != Harm::Requests || !is_at_rest || !still_responds {
             return false;
         }
@@ -293,7 +294,8 @@ impl<'a> Endings<'a> {
         let accepts_failures = incident.failed == 0 || objective.failure_budget.is_some() && (is_young || is_mild);
         let accepts_delays = incident.late == 0
             || objective.slow_budget != SlowBudget::Unstated
-            || self.limits_latency(index)
+            || self.limits_latency()
+            || self.has_mild_queues(index)
             || is_brief
             || self.has_comparable_recovery(incident);
         accepts_failures && accepts_delays
