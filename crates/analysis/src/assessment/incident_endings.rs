@@ -4,23 +4,27 @@
 //! before the end has not had the time to. If earlier crashes of that kind recovered, the run has already shown what
 //! follows.
 
+use std::cell::OnceCell;
+
+use gameday_engine::measure::Measure;
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::cluster::RecoveryEnd;
 use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Workload};
+use gameday_spec::schema::{During, Scenario, Workload};
 use models::spec::Component;
 use models::traffic::Profile;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
+use sim_core::stats::mean;
 
 use super::pile_up::{has_constant_load, has_constant_rate};
 use super::random_events::has_standing_queue;
 use super::{IncidentRecord, unfinished_releases};
-use crate::metrics::{LEVEL, Replication};
+use crate::metrics::{LEVEL, Replication, utilisation};
 
 /// The time that a system gets to recover before an open incident counts as unrecovered: a number of seconds, or this
 /// fraction of the measured run if that is shorter.
@@ -35,12 +39,21 @@ const COLLAPSE: f64 = 0.25;
 const UNANSWERED_MAX: u64 = 10;
 /// The start or the end of an incident shows only beside this many sampling intervals without it.
 const QUIET_STEPS: f64 = 3.0;
+/// The utilisation, in percent, at which a service counts as saturated.
+const SATURATED: f64 = 95.0;
 /// An open incident can be this many times as long as its precedent, because two of them can overlap.
 const OVERLAPPING_DRAWS: f64 = 2.0;
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
     GRACE.0.min(GRACE.1 * replication.measure.measured(replication.end).as_secs_f64())
+}
+
+/// Whether a service is saturated in the last quarter of the run, so that its queue may not be stable.
+fn ends_saturated(scenario: &Scenario, measure: &Measure) -> bool {
+    let series = utilisation(scenario, measure);
+    let mut columns = series.groups.iter().flat_map(|group| &group.values);
+    columns.any(|percents| mean(percents[3 * percents.len() / 4..].iter().copied()) >= SATURATED)
 }
 
 /// How an incident ended.
@@ -67,6 +80,7 @@ pub(super) struct Endings<'a> {
     end_s: f64,
     grace_s: f64,
     has_faulty_pods: bool,
+    ends_saturated: OnceCell<bool>,
 }
 
 impl<'a> Endings<'a> {
@@ -77,6 +91,7 @@ impl<'a> Endings<'a> {
             incidents,
             end_s: replication.end.as_secs_f64(),
             grace_s: grace_s(replication),
+            ends_saturated: OnceCell::new(),
             has_faulty_pods: unfinished_releases::has_faulty_pods(layout, replication),
         }
     }
@@ -215,7 +230,7 @@ impl<'a> Endings<'a> {
                 || self.has_mild_queues(index))
     }
 
-    /// Whether the slow requests of `workload` come from plain queues in a steady system, and none is far too slow. The
+    /// Whether the slow requests of `workload` come from stable queues in a steady system, and none is far too slow. The
     /// check on its failures then says enough.
     pub(super) fn has_mild_queues(&self, workload: usize) -> bool {
         let scenario = self.layout.scenario;
@@ -226,6 +241,7 @@ impl<'a> Endings<'a> {
             && scenario.workloads[workload].users.is_none()
             && measure.slow[workload].objective.failure_budget.is_some()
             && measure.workloads[workload].outcomes.iter().all(|outcomes| outcomes.severe == 0)
+            && !self.ends_saturated.get_or_init(|| ends_saturated(scenario, measure))
     }
 
     fn limits_latency(&self) -> bool {

@@ -55,6 +55,8 @@ fn of_component(component: &Component) -> Option<SimDuration> {
         Component::Pool(pool) => Some(pool.timeout),
         Component::PgBouncer(pooler) => Some(pooler.timeout),
         Component::Cache(_) | Component::Ledger(_) | Component::Database(_) | Component::Store(_) => None,
+        // A publisher does not wait for the consumers.
+        Component::Queue(_) | Component::Stream(_) => None,
         _ => Some(SimDuration::ZERO),
     }
 }

@@ -81,7 +81,9 @@ impl Statistic {
 
 /// The number of consecutive requests whose latencies count as one observation, because they share a busy period.
 pub(crate) fn busy_period_size(rows: Vec<Vec<Batch<'_>>>) -> f64 {
-    Sample::new(rows).map_or(1.0, |sample| sample.evidence(1.0, 1.0).design_effect)
+    // Latencies that are all about the same have not queued, however closely they follow each other.
+    let varied = Sample::new(rows).filter(|sample| sample.quantile(0.99) > 1.1 * sample.quantile(0.1));
+    varied.map_or(1.0, |sample| sample.evidence(1.0, 1.0).design_effect)
 }
 
 /// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
