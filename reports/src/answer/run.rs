@@ -1,5 +1,7 @@
 //! The answer of a run.
 
+use std::collections::BTreeMap;
+
 use sim_core::condition::{ConditionKind, has_criteria};
 use sim_core::harm::Harm;
 use sim_core::metric;
@@ -39,6 +41,14 @@ fn headline(results: &Results) -> String {
     match (verdict, check, condition, incident) {
         (_, _, _, Some(impact)) if !is_judged(results) => format!("Incident: {impact}."),
         (.., None) if !is_judged(results) => requests::sentence(results),
+        (Verdict::Pass, ..)
+            if results.troubles.iter().all(|incident| incident.to_s.is_some() && !incident.harm().is_permanent()) =>
+        {
+            let harm = incident::incidents(results)
+                .first()
+                .map(|worst| format!(", but there was an incident: {}", worst.impact));
+            format!("{}{}.", survived(results), harm.unwrap_or_default())
+        }
         (Verdict::Pass, _, _, incident) => {
             let passed = match results.checks.len() {
                 0 => "The steady state held".to_owned(),
@@ -51,6 +61,31 @@ fn headline(results: &Results) -> String {
         (_, _, Some(condition), _) => format!("{}.", format::capitalised(&condition.message)),
         _ => requests::sentence(results),
     }
+}
+
+/// What a run that passes has been through, without a final full stop.
+fn survived(results: &Results) -> String {
+    let mut events = Vec::new();
+    for (table, kind) in [("faults", "fault"), ("actions", "action")] {
+        let mut counts = BTreeMap::<&str, u32>::new();
+        for [name] in results.entries(table, [kind]) {
+            *counts.entry(name).or_default() += 1;
+        }
+        for (name, count) in counts {
+            let times = if count > 1 { format!(" ({} times)", format::count(f64::from(count))) } else { String::new() };
+            events.push(format!("the {kind} {name}{times}"));
+        }
+    }
+    for value in results.of_kind("release").filter(|value| value.metric.name == metric::ROLLED_BACK) {
+        let fate = if value.value == 1.0 { " (rolled back)" } else { "" };
+        events.push(format!("the release {}{fate}", value.metric.subject));
+    }
+
+    if events.is_empty() {
+        let requests = format::plural(requests::total(results), "request");
+        return format!("The system met its targets for {requests}, without any fault");
+    }
+    format!("The system survived {}", format::list(&events, FACTS_MAX))
 }
 
 fn reasons(answer: &mut Answer, results: &Results) {

@@ -346,7 +346,7 @@ class Chart {
     const step = CLOCK_STEPS.find((one) => one >= least) ?? 86400 * Math.ceil(least / 86400);
     this.ticks.replaceChildren(...multiples(step, from, to).flatMap((time) => [
       svg('line', { class: 'floor', x1: x(time), x2: x(time), y2: 5 }),
-      svg('text', { x: Math.min(x(time), width - 2 * LETTER), y: 20, 'text-anchor': 'middle' }, clock(time)),
+      svg('text', { x: Math.min(x(time), width - 2 * LETTER), y: 20, 'text-anchor': 'middle' }, step < 86400 ? clock(time) : `${time / 86400} d`),
     ]));
   }
 

@@ -129,6 +129,8 @@ pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
     let share = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
     let row = |record: &InjectionRecord| {
         let [before, during, after] = good(chaos, record, replication.end).map(share);
+        let [_, (from, to), _] = periods(record, replication.end);
+        let (good_count, all) = chaos.counts(from, to);
         vec![
             layout.faults[usize::from(record.fault.0)].clone(),
             record.injection.0.to_string(),
@@ -141,10 +143,11 @@ pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
             before,
             during,
             after,
+            (all - good_count).to_string(),
         ]
     };
-    let header =
-        "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct";
+    let header = "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct,\
+                  bad_during";
     Table::new("faults", header, chaos.injections.iter().map(row).collect())
 }
 

@@ -13,23 +13,30 @@ use crate::{cluster_lookup, format, pod_states};
 
 /// The maximum number of services that get a chart.
 const SERVICES_MAX: usize = 3;
+/// A service may be overloaded if its failure rate exceeds its lowest by this much.
+const OVERLOADED: f64 = 0.01;
 
 /// The state of a service at the end of a sampling interval.
 struct Step {
     t_s: f64,
     desired: f64,
     ready: f64,
-    /// The calls per second that were offered, and those that succeeded.
+    /// The calls per second that were offered, those that succeeded, and those that failed.
     offered: f64,
     ok: f64,
+    failed: f64,
     /// The utilisation of the CPU or of the workers, whichever is higher, from 0 to 1.
     used: f64,
 }
 
 /// The calls per second of a fully used replica: the median over the busiest quarter of the intervals. An idle replica
-/// says little about its limit.
+/// says little about its limit. Nor does an overloaded one, because it also works on calls that then time out.
 fn throughput(steps: &[Step]) -> Option<f64> {
     let mut busy = Vec::from_iter(steps.iter().filter(|own| own.ok > 0.0 && own.ready * own.used > 0.0));
+    let failure_rate = |step: &Step| step.failed / (step.ok + step.failed);
+    let usual = busy.iter().map(|step| failure_rate(step)).fold(1.0, f64::min);
+    busy.retain(|step| failure_rate(step) <= usual + OVERLOADED);
+
     busy.order_by(|a, b| b.used.total_cmp(&a.used));
     busy.truncate(busy.len().div_ceil(4));
     sim_core::stats::median_low(&mut Vec::from_iter(busy.iter().map(|own| own.ok / (own.ready * own.used))))
@@ -56,7 +63,7 @@ impl Chooser<'_> {
             group.values[column][..after].last().copied().filter(|value| value.is_finite()).unwrap_or(0.0)
         };
         let [desired, ready] = [column("replicas", "desired")?, column("replicas", "ready")?];
-        let [offered, ok] = [column("calls", "calls")?, column("calls", "ok")?];
+        let [offered, ok, failed] = [column("calls", "calls")?, column("calls", "ok")?, column("calls", "failed")?];
         let [cpu, busy] = [column("utilisation", "cpu")?, column("utilisation", "busy")?];
         let step = |&t_s: &f64| Step {
             t_s,
@@ -64,6 +71,7 @@ impl Chooser<'_> {
             ready: value(ready, t_s),
             offered: value(offered, t_s),
             ok: value(ok, t_s),
+            failed: value(failed, t_s),
             used: value(cpu, t_s).max(value(busy, t_s)) / 100.0,
         };
         Some(offered.0.t_s.iter().map(step).collect())

@@ -22,8 +22,10 @@ struct Injection<'a> {
     /// The seconds from the start until the fault was detected, and until the system had recovered.
     detect_s: Option<f64>,
     recover_s: Option<f64>,
-    /// The percentage of good requests before the fault, and during it.
-    good: [Option<f64>; 2],
+    /// The percentage of good requests during the fault.
+    good: Option<f64>,
+    /// The number of bad requests during the fault. Results of earlier releases lack it.
+    bad: Option<u64>,
 }
 
 impl Injection<'_> {
@@ -37,32 +39,31 @@ impl Injection<'_> {
         let facts = [
             Some(self.detect_s.map_or("not detected".to_owned(), |seconds| after("detected", seconds))),
             self.recover_s.map(|seconds| after("recovered", seconds)),
-            self.good[1].map(|good| format!("{} bad", format::percent(100.0 - good))),
+            self.bad
+                .map(|bad| format::count(bad as f64))
+                .or(self.good.map(|good| format::percent(100.0 - good)))
+                .map(|amount| format!("{amount} bad")),
         ];
         let name =
             if self.victims.is_empty() { self.fault.to_owned() } else { format!("{}: {}", self.fault, self.victims) };
         Lane { name, note: Vec::from_iter(facts.into_iter().flatten()).join(", "), height: HEIGHT, spans }
-    }
-
-    /// The percentage points of good requests that were lost.
-    fn harm(&self) -> f64 {
-        self.good[1].map_or(0.0, |during| self.good[0].unwrap_or(100.0) - during)
     }
 }
 
 impl Chooser<'_> {
     /// The chart of the injections, if there are any.
     pub(super) fn injections(&self) -> Option<Chart> {
-        let columns =
-            ["fault", "hit", "begun_s", "ended_s", "detect_s", "recover_s", "good_before_pct", "good_during_pct"];
+        let columns = ["fault", "hit", "begun_s", "ended_s", "detect_s", "recover_s", "good_during_pct"];
+        let mut counts = self.results.entries("faults", ["bad_during"]).into_iter();
         let mut all = Vec::new();
         for [fault, victims, numbers @ ..] in self.results.entries("faults", columns) {
-            let [begun, ended, detect_s, recover_s, before, during] = numbers.map(|text| text.parse::<f64>().ok());
+            let [begun, ended, detect_s, recover_s, good] = numbers.map(|text| text.parse::<f64>().ok());
             let period = (begun?, ended.unwrap_or(self.results.simulated_seconds));
-            all.push(Injection { fault, victims, period, detect_s, recover_s, good: [before, during] });
+            let bad = counts.next().and_then(|[count]| count.parse().ok());
+            all.push(Injection { fault, victims, period, detect_s, recover_s, good, bad });
         }
         let count = Some(all.len()).filter(|count| *count > 0)?;
-        all.order_by(|a, b| b.harm().total_cmp(&a.harm()));
+        all.order_by(|a, b| b.bad.cmp(&a.bad).then(a.good.unwrap_or(100.0).total_cmp(&b.good.unwrap_or(100.0))));
         all.truncate(LANES_MAX);
         all.order_by(|a, b| a.period.0.total_cmp(&b.period.0));
         let lanes = Vec::from_iter(all.iter().map(Injection::lane));
