@@ -72,6 +72,13 @@ impl Folder {
     pub(crate) fn begin(place: &Path, kind: Kind) -> anyhow::Result<Folder> {
         check(place, kind)?;
         let cannot = || format!("cannot write to {}", place.display());
+
+        // Only the default parent is hidden from Git, because a folder elsewhere may be a baseline to commit.
+        let parent = Path::new("results");
+        if place.parent() == Some(parent) && fs::create_dir(parent).is_ok() {
+            fs::write(parent.join(".gitignore"), "*\n").with_context(cannot)?;
+        }
+
         let partial = canonical(place).and_then(|real| Partial::begin(&real)).with_context(cannot)?;
         Ok(Folder { place: place.to_owned(), kind, partial, files: BTreeSet::new() })
     }

@@ -85,7 +85,7 @@ impl Session<'_> {
         let cells = self.begin()?;
         index.extend(valid().map(|(_, own)| own), &cells.folder).context("cannot save the index of scenarios")?;
         let reporter = StudyReporter::new(args.progress, console.is_quiet());
-        let judged = self.threads.install(|| execute::judge(&tests, args.cap, &cells, &reporter, self.stop));
+        let judged = self.threads.install(|| execute::judge(&tests, args, &cells, &reporter, self.stop));
         reporter.finish();
         let Some(judged) = judged.context("cannot save a completed run")? else {
             console.note("interrupted: repeat the command to resume");
@@ -122,7 +122,6 @@ impl Session<'_> {
 
     fn outcome(&self, test: &Test, judged: Option<&Judged>, updates: bool) -> anyhow::Result<Outcome> {
         let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
-        let recorded = judged.map(snapshot::text);
         if let Some(Judged { assessment, .. }) = judged {
             outcome.set_assessment(&assessment.check_results(), assessment.conditions(), assessment.replications());
             let mut command = shell_command::suggested("run", &test.file, &test.combination.overrides());
@@ -140,9 +139,9 @@ impl Session<'_> {
             outcome.reasons = vec![error];
             return Ok(outcome);
         }
-        outcome.changes = snapshot::differences(test, recorded.as_deref(), self.args)?;
+        outcome.changes = snapshot::differences(test, judged, self.args)?;
         if updates {
-            let action = snapshot::update(&test.snapshot, recorded.as_deref(), !outcome.changes.is_empty())?;
+            let action = snapshot::update(&test.snapshot, judged, !outcome.changes.is_empty())?;
             action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));
             outcome.changes.clear();
         }

@@ -11,16 +11,21 @@ use scripting::Failure;
 
 use super::discover::Test;
 use super::prepared::Prepared;
+use crate::args::TestArgs;
 use crate::study::{Cells, cell_files};
 
 /// The stored runs that no test has used are deleted once there are more than this many.
 const UNUSED_MAX: usize = 5_000;
+/// The replications from which a new snapshot learns how far another seed can move its numbers.
+const FOR_RANGES: u32 = 16;
 
 /// A test that has run.
 pub(super) struct Judged {
     pub(super) assessment: Assessment,
-    /// The replications that the scenario itself asks for.
     pub(super) records: Vec<RunRecord>,
+    /// The number of replications that the scenario itself asks for.
+    pub(super) stated: usize,
+    pub(super) seed: u64,
     /// The error of a script, or of other input that turned out to be invalid during a replication.
     pub(super) error: Option<String>,
 }
@@ -28,24 +33,40 @@ pub(super) struct Judged {
 struct Running<'a> {
     scenario: &'a Prepared,
     wanted: u32,
+    /// The assessment, once further replications no longer count towards it.
+    settled: Option<Assessment>,
     records: Vec<RunRecord>,
 }
 
 impl Running<'_> {
     fn new(scenario: &Prepared) -> Running<'_> {
-        Running { scenario, wanted: scenario.summary.replications, records: Vec::new() }
+        Running { scenario, wanted: scenario.summary.replications, settled: None, records: Vec::new() }
     }
 
-    fn assess(&self) -> Assessment {
-        assess_stored(self.records.iter().map(|record| &record.evidence)).expect("this release stored the runs")
+    /// Decides how many replications the test needs after those that it has.
+    fn plan(&mut self, args: &TestArgs) {
+        if self.settled.is_some() {
+            return;
+        }
+
+        let evidence = self.records.iter().map(|record| &record.evidence);
+        let assessment = assess_stored(evidence).expect("this release stored the runs");
+        if let Some(next) = assessment.next_replications(args.cap) {
+            self.wanted = next;
+            return;
+        }
+
+        self.settled = Some(assessment);
+        if args.update {
+            self.wanted = self.wanted.max(FOR_RANGES);
+        }
     }
 }
 
-/// Judges each of `tests` that is a valid scenario, with at most `cap` replications unless it asks for more. Returns
-/// `None` if `stop` was set.
+/// Judges each of `tests` that is a valid scenario. Returns `None` if `stop` was set.
 pub(super) fn judge(
     tests: &[Test],
-    cap: Option<u32>,
+    args: &TestArgs,
     cells: &Cells,
     progress: &dyn Progress,
     stop: &AtomicBool,
@@ -71,7 +92,9 @@ pub(super) fn judge(
                     Err(errors) => return Some(RunRecord::invalid(&errors.0[0].message)),
                 };
                 let record = Failure::catch(|| record::simulate(loaded, replication, None, progress, stop));
-                record.unwrap_or_else(|failure| Some(RunRecord::invalid(&failure.to_string())))
+                let mut record = record.unwrap_or_else(|failure| Some(RunRecord::invalid(&failure.to_string())))?;
+                record.cell.add_fixed_replicas(&loaded.scenario);
+                Some(record)
             };
             once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
         };
@@ -81,17 +104,21 @@ pub(super) fn judge(
         }
         let advanced: BTreeSet<usize> = jobs.iter().map(|(index, _)| *index).collect();
         for index in advanced {
-            let own = &mut all[index];
-            own.wanted = own.assess().next_replications(cap).unwrap_or(own.wanted);
+            all[index].plan(args);
         }
     }
     delete_unused(cells, &all.iter().map(|own| own.scenario.fingerprint()).collect());
-    let mut judged = all.into_iter().map(|mut own| {
-        let assessment = own.assess();
+    let mut judged = all.into_iter().map(|own| {
+        let assessment = own.settled.expect("a test runs until it is settled");
         let mut evidence = own.records.iter().filter_map(|record| record.evidence.as_deref());
         let error = evidence.find(|evidence| evidence.is_invalid).and_then(|evidence| evidence.incomplete.clone());
-        own.records.truncate(own.scenario.summary.replications as usize);
-        Judged { assessment, records: own.records, error }
+        Judged {
+            assessment,
+            seed: own.scenario.summary.seed,
+            stated: own.scenario.summary.replications as usize,
+            records: own.records,
+            error,
+        }
     });
     Ok(Some(tests.iter().map(|test| test.subject.valid().and_then(|_| judged.next())).collect()))
 }

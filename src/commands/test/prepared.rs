@@ -27,6 +27,7 @@ const ENTRIES_MAX: usize = 10_000;
 pub(super) struct Summary {
     fingerprint: u64,
     pub(super) replications: u32,
+    pub(super) seed: u64,
     pub(super) warnings: Vec<String>,
 }
 
@@ -77,7 +78,12 @@ fn summary(loaded: &Loaded) -> Summary {
     let guesses = loaded.guesses.len();
     let guessed = (guesses > 0).then(|| format!("{guesses} of its inputs are guesses"));
     let warnings = warnings.chain(guessed).collect();
-    Summary { fingerprint: Fingerprint::of(loaded).0, replications: loaded.scenario.replications, warnings }
+    Summary {
+        fingerprint: Fingerprint::of(loaded).0,
+        seed: loaded.scenario.seed,
+        replications: loaded.scenario.replications,
+        warnings,
+    }
 }
 
 /// The summary of each text that has been validated, by its hash.

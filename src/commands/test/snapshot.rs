@@ -1,4 +1,7 @@
-//! The snapshot of a test: its verdicts, its incidents and a few metrics of each workload, as lines of `key: value`.
+//! The snapshot of a test: its verdicts, its harm and its main metrics, as lines of `key: value`.
+
+mod comparison;
+mod metrics;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,9 +12,6 @@ use anyhow::Context;
 use gameday_analysis::assessment::IncidentRecord;
 use gameday_syntax::tree::one_line;
 use sim_core::format::{self, FormatError};
-use sim_core::metric;
-use sim_core::metric_value::MetricValue;
-use sim_core::stats::mean;
 
 use super::discover::Test;
 use super::execute::Judged;
@@ -21,17 +21,65 @@ use crate::args::TestArgs;
 pub(super) const EXTENSION: &str = "test.snap";
 /// The most incidents that a snapshot lists.
 const INCIDENTS_MAX: usize = 8;
-/// The metrics of each workload, with their units.
-const METRICS: [(&str, &str); 5] = [
-    (metric::RATE, "req/s"),
-    (metric::ERROR_RATE, "%"),
-    (metric::DEGRADED_SHARE, "%"),
-    (metric::LATENCY_P50, "ms"),
-    (metric::LATENCY_P99, "ms"),
-];
+/// The start of the key of a kind of harm.
+const HARM: &str = "harm ";
+/// The start of the keys of single incidents, which only the same seed repeats.
+const INCIDENT: &str = "incident ";
+/// A snapshot of release 0.2.0 lacks this key, the harm, and all metrics but those of workloads.
+const SEED: &str = "seed";
+
+/// A line of a snapshot, such as `users.latency.p99: 147 ms (139 to 158)`.
+struct Entry {
+    key: String,
+    value: String,
+    /// The values that other seeds can give.
+    range: Option<(f64, f64)>,
+}
+
+impl Entry {
+    fn exact((key, value): (String, String)) -> Entry {
+        Entry { key, value, range: None }
+    }
+
+    fn parse(line: &str) -> Entry {
+        let (key, value) = line.rsplit_once(": ").unwrap_or((line, ""));
+        let (value, range) = split_range(value).map_or((value, None), |(value, range)| (value, Some(range)));
+        Entry { key: key.to_owned(), value: value.to_owned(), range }
+    }
+}
+
+fn split_range(text: &str) -> Option<(&str, (f64, f64))> {
+    let (value, range) = text.strip_suffix(')')?.rsplit_once(" (")?;
+    let (low, high) = range.split_once(" to ")?;
+    Some((value, (low.parse().ok()?, high.parse().ok()?)))
+}
 
 /// The snapshot of a test that has run.
-pub(super) fn text(Judged { assessment, records, .. }: &Judged) -> String {
+fn text(judged: &Judged) -> String {
+    let seed = Entry::exact((SEED.to_owned(), judged.seed.to_string()));
+    let mut harm = incidents(judged);
+    harm.extend(metrics::harm(judged));
+
+    document([vec![seed], verdicts(judged), harm, metrics::of_workloads(judged), metrics::of_system(judged)])
+}
+
+/// The same with the entries of release 0.2.0.
+fn earlier_text(judged: &Judged) -> String {
+    document([verdicts(judged), incidents(judged), metrics::of_workloads(judged)])
+}
+
+/// The incidents of the first replication.
+fn incidents(judged: &Judged) -> Vec<Entry> {
+    let found = judged.records[0].evidence.as_ref().map_or(&[][..], |evidence| &evidence.incidents);
+    let mut listed: Vec<&IncidentRecord> = found.iter().take(INCIDENTS_MAX).collect();
+    listed.sort_by(|a, b| a.from_s.unwrap_or(0.0).total_cmp(&b.from_s.unwrap_or(0.0)));
+
+    let mut incidents = vec![Entry::exact(("incidents".to_owned(), found.len().to_string()))];
+    incidents.extend(listed.into_iter().map(incident).map(Entry::exact));
+    incidents
+}
+
+fn verdicts(Judged { assessment, .. }: &Judged) -> Vec<Entry> {
     let mut verdicts = vec![("verdict".to_owned(), assessment.verdict().label().to_owned())];
     for check in assessment.check_results() {
         verdicts.push((format!("check {}", reports::suite::requirement(&check)), check.verdict.label().to_owned()));
@@ -41,25 +89,7 @@ pub(super) fn text(Judged { assessment, records, .. }: &Judged) -> String {
         let key = format!("condition {}{harm} {}", condition.kind.id(), condition.subject);
         verdicts.push((key.trim_end().to_owned(), condition.verdict.label().to_owned()));
     }
-    let found = records[0].evidence.as_ref().map_or(&[][..], |evidence| &evidence.incidents);
-    let mut listed: Vec<&IncidentRecord> = found.iter().take(INCIDENTS_MAX).collect();
-    listed.sort_by(|a, b| a.from_s.unwrap_or(0.0).total_cmp(&b.from_s.unwrap_or(0.0)));
-    let mut incidents = vec![("incidents".to_owned(), found.len().to_string())];
-    incidents.extend(listed.into_iter().map(incident));
-    let mut metrics = Vec::new();
-    let is_rate = |[kind, _, name]: &&[String; 3]| kind == "workload" && name == metric::RATE;
-    for [kind, workload, _] in records[0].cell.figures.iter().map(|(key, _)| key).filter(is_rate) {
-        for (name, unit) in METRICS {
-            let metric = MetricValue::new(kind, workload, name, unit, 0.0).metric;
-            let values = records.iter().map(|record| record.cell.value(&metric));
-            let value = mean(values.filter(|value| !value.is_nan()));
-            metrics.extend(
-                value.is_finite().then(|| (format!("{workload}.{name}"), format!("{} {unit}", rounded(value)))),
-            );
-        }
-    }
-    let sections = [verdicts, incidents, metrics].map(section);
-    format!("format: {}\n\n{}", format::CURRENT, sections.join("\n"))
+    verdicts.into_iter().map(Entry::exact).collect()
 }
 
 fn incident(incident: &IncidentRecord) -> (String, String) {
@@ -69,14 +99,21 @@ fn incident(incident: &IncidentRecord) -> (String, String) {
     (format!("incident {} of {subject}", harm.label()), format!("at {from_s:.0} s {end}, {size} {}", harm.unit()))
 }
 
-/// The lines of a section. A key that repeats gets a number.
-fn section(entries: Vec<(String, String)>) -> String {
+/// The text of a snapshot. A key that repeats gets a number.
+fn document(sections: impl IntoIterator<Item = Vec<Entry>>) -> String {
+    let mut lines = vec![format!("format: {}", format::CURRENT)];
     let mut counts = BTreeMap::new();
-    let line = |(key, value): (String, String)| {
-        let count = *counts.entry(key.clone()).and_modify(|count| *count += 1).or_insert(1);
-        format!("{}{}: {value}\n", one_line(&key), if count > 1 { format!(" ({count})") } else { String::new() })
-    };
-    entries.into_iter().map(line).collect()
+    for section in sections.into_iter().filter(|section| !section.is_empty()) {
+        lines.push(String::new());
+        for Entry { key, value, range } in section {
+            let count = *counts.entry(key.clone()).and_modify(|count| *count += 1).or_insert(1);
+            let number = if count > 1 { format!(" ({count})") } else { String::new() };
+            let ends = range.map(|(low, high)| [low, high].map(rounded)).filter(|[low, high]| low != high);
+            let range = ends.map(|[low, high]| format!(" ({low} to {high})")).unwrap_or_default();
+            lines.push(format!("{}{number}: {value}{range}", one_line(&key)));
+        }
+    }
+    lines.join("\n") + "\n"
 }
 
 /// `value` with three significant digits, or more if its whole part has them.
@@ -86,7 +123,7 @@ fn rounded(value: f64) -> String {
 }
 
 /// How `now` differs from the stored snapshot of `test`, verdicts first. `now` is `None` if the test no longer exists.
-pub(super) fn differences(test: &Test, now: Option<&str>, args: &TestArgs) -> anyhow::Result<Vec<String>> {
+pub(super) fn differences(test: &Test, now: Option<&Judged>, args: &TestArgs) -> anyhow::Result<Vec<String>> {
     let place = test.snapshot.display();
     let stored = match fs::read(&test.snapshot) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -98,47 +135,34 @@ pub(super) fn differences(test: &Test, now: Option<&str>, args: &TestArgs) -> an
         return Err(newer).context(place.to_string());
     }
     let Some(now) = now else { return Ok(vec!["this snapshot belongs to no test".to_owned()]) };
-    Ok(compare(&stored, now, args.tolerance.fraction()))
-}
 
-fn compare(stored: &str, now: &str, tolerance: f64) -> Vec<String> {
-    let [stored, now] = [stored, now].map(entries);
-    let value = |all: &[(&str, &str)], key: &str| all.iter().find(|own| own.0 == key).map(|own| own.1.to_owned());
-    let mut found = Vec::new();
-    for (key, old) in &stored {
-        match value(&now, key) {
-            Some(new) if is_close(old, &new, tolerance) => {}
-            Some(new) => found.push((*key, format!("{key}: {old} → {new}"))),
-            None => found.push((*key, format!("removed: {key}: {old}"))),
+    let mut stored = entries(&stored);
+    let has_same_seed = stored.iter().find(|entry| entry.key == SEED).map(|entry| entry.value == now.seed.to_string());
+    if args.update && has_same_seed != Some(true) {
+        return Ok(vec!["the snapshot is of another seed or release".to_owned()]);
+    }
+
+    let mut now = entries(&if has_same_seed.is_some() { text(now) } else { earlier_text(now) });
+    let uses_ranges = has_same_seed == Some(false);
+    if uses_ranges {
+        for entries in [&mut stored, &mut now] {
+            entries
+                .retain(|entry| ![SEED, "incidents"].contains(&entry.key.as_str()) && !entry.key.starts_with(INCIDENT));
         }
     }
-    let added = now.iter().filter(|(key, _)| value(&stored, key).is_none());
-    found.extend(added.map(|(key, new)| (*key, format!("added: {key}: {new}"))));
-    let rank =
-        |key: &str| ["verdict", "check ", "condition ", "incident"].iter().position(|start| key.starts_with(start));
-    found.sort_by_key(|(key, _)| rank(key).unwrap_or(usize::MAX));
-    found.into_iter().map(|(_, text)| text).collect()
+    Ok(comparison::compare(&stored, &now, args.tolerance.fraction(), uses_ranges))
 }
 
-fn entries(text: &str) -> Vec<(&str, &str)> {
+fn entries(text: &str) -> Vec<Entry> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).filter(|line| !line.is_empty());
-    lines.map(|line| line.rsplit_once(": ").unwrap_or((line, ""))).filter(|(key, _)| *key != "format").collect()
-}
-
-/// Whether two values have the same words, and numbers that differ by at most the fraction `tolerance`.
-fn is_close(old: &str, new: &str, tolerance: f64) -> bool {
-    let agrees = |(old, new): (&str, &str)| match (old.parse::<f64>(), new.parse::<f64>()) {
-        (Ok(old), Ok(new)) if (new - old).abs() <= tolerance * old.abs() => true,
-        _ => old == new,
-    };
-    old.split(' ').count() == new.split(' ').count() && old.split(' ').zip(new.split(' ')).all(agrees)
+    lines.map(Entry::parse).filter(|entry| entry.key != "format").collect()
 }
 
 /// Makes the snapshot at `place` equal to `now`, if it is missing or `has_changed`. Returns what was done.
-pub(super) fn update(place: &Path, now: Option<&str>, has_changed: bool) -> anyhow::Result<Option<&'static str>> {
+pub(super) fn update(place: &Path, now: Option<&Judged>, has_changed: bool) -> anyhow::Result<Option<&'static str>> {
     let done = match now {
         _ if !has_changed && place.exists() => return Ok(None),
-        Some(text) => crate::commands::snapshot::write(place, text).map(|()| "wrote"),
+        Some(judged) => crate::commands::snapshot::write(place, &text(judged)).map(|()| "wrote"),
         None => fs::remove_file(place).map(|()| "deleted"),
     };
     done.map(Some).with_context(|| format!("cannot update {}", place.display()))
