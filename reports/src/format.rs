@@ -18,7 +18,7 @@ const ROUNDING: f64 = 1e-9;
 const PLACES_MAX: usize = 9;
 
 /// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.
-const PROSE_NAMES: [(&str, &str); 14] = [
+const PROSE_NAMES: [(&str, &str); 20] = [
     (metric::LATENCY_MEAN, "mean latency"),
     (metric::LATENCY_P50, "median latency"),
     (metric::LATENCY_P95, "p95 latency"),
@@ -33,6 +33,12 @@ const PROSE_NAMES: [(&str, &str); 14] = [
     (metric::CPU, "CPU utilisation"),
     (metric::REPLICA_HOURS, "replica-hours"),
     (metric::NODE_HOURS, "node-hours"),
+    (metric::REPLICAS_READY_MAX, "peak replicas"),
+    (metric::LEADERLESS, "time without a leader"),
+    (metric::LEADERLESS_MAX, "longest time without a leader"),
+    ("leader_changes", "leader changes"),
+    ("recover", "time to recover"),
+    ("took", "rollout time"),
 ];
 
 /// Values of the `cause` column of causes.csv that are displayed under another name.
@@ -212,7 +218,7 @@ pub(crate) fn quantity(value: f64, unit: &str) -> String {
         "" => count(value),
         "1/s" => format!("{}/s", count(value)),
         "$" => format!("${}", grouped(value, 2)),
-        "incidents" | "times" if value == 1.0 => format!("1 {}", unit.trim_end_matches('s')),
+        "incidents" | "times" | "replicas" if value == 1.0 => format!("1 {}", unit.trim_end_matches('s')),
         _ => format!("{} {}", count(value), unit_name(unit)),
     }
 }

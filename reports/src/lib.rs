@@ -80,6 +80,8 @@ pub mod otlp;
 pub mod parquet;
 pub mod plot;
 mod pod_states;
+#[doc(hidden)]
+pub mod ranking;
 mod release_lookup;
 pub mod review;
 pub mod snapshot;
@@ -100,8 +102,6 @@ mod run_fixtures;
 mod study_fixtures;
 
 pub use plot::{Plot, RunCharts, plots, png, study_plots};
-#[doc(hidden)]
-pub use study_text::headline as study_headline;
-pub use study_text::{Constraint, describe_regression, point_label as configuration_label};
+pub use study_text::{Constraint, configuration_label, describe_regression};
 pub use summary::trigger::describe_trigger;
 pub use worst_incident_summary::describe_worst_incident;

@@ -1,23 +1,21 @@
-//! Describes a sweep or comparison in text: the best configuration, ties, differences and what was run.
+//! Describes a sweep or comparison in text: the names of its configurations, their differences and what was run.
 //!
-//! The terminal, the HTML report and the charts all use these functions, so they agree. Each configuration (a point) is
-//! labelled with its parameter names, and the placeholder latency of failed requests is never
-//! shown as a measurement.
+//! The terminal, the HTML report and the charts all use these functions, so they agree. The placeholder latency of failed
+//! requests is never shown as a measurement.
 
-mod ranking;
+mod short_names;
 
-pub use ranking::headline;
-pub(crate) use ranking::{infeasible, leaders, sentence};
+pub(crate) use self::short_names::with_short_names;
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::stats::Interval;
-use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
+use sim_core::study::{Comparison, Estimate, Factor, StudyResults, Winner};
 
 use crate::{failed_request_latency, format};
 
 /// The confidence level of all intervals.
-const LEVEL: f64 = 0.95;
+pub(crate) const LEVEL: f64 = 0.95;
 /// The variance reduction from running configurations on identical traffic is reported only if it reaches this factor.
 const GAIN_MIN: f64 = 1.5;
 /// A difference below this fraction of the value is a rounding error.
@@ -34,12 +32,14 @@ pub struct Constraint {
     pub metric: usize,
     /// The limit, in the metric's unit.
     pub limit: f64,
+    /// Whether the metric must stay below the limit.
+    pub(crate) is_upper: bool,
 }
 
 impl Constraint {
     /// A constraint written as `text`, which limits the metric with the index `metric`.
     pub fn new(text: &str, metric: usize, limit: f64) -> Constraint {
-        Constraint { text: text.to_owned(), metric, limit }
+        Constraint { text: text.to_owned(), metric, limit, is_upper: text.contains('<') }
     }
 }
 
@@ -51,7 +51,7 @@ impl Constraint {
 /// to 1.70%".
 pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> String {
     let metric = &results.metrics[comparison.metric];
-    let subject = format!("{} of {}", metric.label(), point_label(results, comparison.other));
+    let subject = format!("{} of {}", metric.label(), configuration_label(results, comparison.other));
     if let Some(text) = placeholder_text(results, comparison) {
         let instead = failure_change(results, comparison).map_or_else(String::new, |change| format!("; {change}"));
         return format!("{subject} is {text}{instead}");
@@ -93,29 +93,63 @@ pub(crate) fn runs(results: &StudyResults) -> u64 {
 /// Formats the parameter values that a group of configurations share: "rate=100/s". Empty if there are none.
 pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> String {
     let shared = results.factors.iter().zip(shared);
-    let shared =
-        shared.filter_map(|(factor, level)| Some(format!("{}={}", factor.name, factor.levels[(*level)?].label)));
+    let shared = shared.filter_map(|(factor, level)| Some(setting(results, factor, (*level)?)));
     shared.collect::<Vec<_>>().join(" ")
 }
 
 /// Labels a configuration with its parameter values: "web.replicas=4 orders.replicas=7". When scenario files are
 /// compared, uses the file's label.
-pub fn point_label(results: &StudyResults, point: usize) -> String {
+pub fn configuration_label(results: &StudyResults, point: usize) -> String {
+    let point = &results.points[point];
+    let levels = results.factors.iter().zip(&point.levels);
+    let settings =
+        Vec::from_iter(levels.map(|(factor, level)| format!("{}={}", factor.name, factor.levels[*level].label)));
+    if settings.is_empty() { point.label.clone() } else { settings.join(" ") }
+}
+
+/// The name of a configuration in text and charts: "rate=100/s Hpa".
+pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
     label_without(results, point, &[])
 }
 
-/// Labels a configuration like [`point_label`], but omits the parameters that are the same throughout `winner`'s group.
-pub(crate) fn label_within_group(results: &StudyResults, winner: &Winner, point: usize) -> String {
-    label_without(results, point, &winner.shared)
-}
-
-fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>]) -> String {
+/// The same without the parameters that are `shared`.
+pub(crate) fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>]) -> String {
     let levels = results.points[point].levels.iter().enumerate();
     let own = levels.map(|(factor, level)| shared.get(factor).is_none_or(Option::is_none).then_some(*level));
     match group_label(results, &own.collect::<Vec<_>>()) {
         label if label.is_empty() => results.points[point].label.clone(),
         label => label,
     }
+}
+
+/// A value of a parameter. It has the parameter's name, unless it is a variant or an experiment, and the other
+/// parameters are numbers.
+fn setting(results: &StudyResults, factor: &Factor, level: usize) -> String {
+    let name = factor.levels[level].label.clone();
+    let named = results.factors.iter().filter(|factor| factor.levels[0].magnitude.is_none()).count();
+    let is_name = name.starts_with(char::is_uppercase) && name != "None" || factor.path == "experiment";
+
+    if is_name && named == 1 { name } else { format!("{}={name}", factor.name) }
+}
+
+/// Returns the index of the configuration with the best mean, followed by the configurations tied with it.
+///
+/// A tie is an equal mean or a difference that is not significant. A single replication has no significance test, so
+/// only an equal value counts there.
+pub(crate) fn leaders(results: &StudyResults, winner: &Winner) -> Vec<usize> {
+    let is_tied = |comparison: &&Comparison| {
+        is_equal(results, winner, comparison.other)
+            || (comparison.p.is_some() && winner.rivals.contains(&comparison.other))
+    };
+    std::iter::once(winner.best)
+        .chain(winner.comparisons.iter().filter(is_tied).map(|comparison| comparison.other))
+        .collect()
+}
+
+/// Whether the configuration `point` has the same mean as the winner in the metric that ranks the study.
+fn is_equal(results: &StudyResults, winner: &Winner, point: usize) -> bool {
+    let [best, other] = [winner.best, point].map(|point| results.points[point].estimates[winner.metric].mean);
+    (best - other).abs() <= ROUNDING * best.abs()
 }
 
 /// Formats an estimate with its margin of error, omitting a zero margin. Use [`value`] instead if the estimate may
@@ -153,22 +187,25 @@ pub(crate) fn difference(results: &StudyResults, comparison: &Comparison) -> Str
         .map_or_else(|| format::with_margin(comparison.difference, comparison.interval, unit), str::to_owned)
 }
 
+/// Returns the [`relative`] difference as text. That of a success rate is the change in its bad requests: "+700% bad".
+pub(crate) fn relative_text(results: &StudyResults, comparison: &Comparison) -> Option<[String; 3]> {
+    if ![metric::GOOD_SHARE, metric::OK_SHARE].contains(&results.metrics[comparison.metric].name.as_str()) {
+        return Some(<[f64; 3]>::from(relative(results, comparison)?).map(percent));
+    }
+
+    let [before, after] = [comparison.baseline, comparison.other].map(|point| {
+        let samples = results.points[point].estimates[comparison.metric].samples.iter();
+        Vec::from_iter(samples.take(comparison.pairs as usize).map(|good| 100.0 - good))
+    });
+    let ratio = Interval::ratio(&after, &before, LEVEL).filter(|ratio| ratio.high.is_finite())?;
+    let [change, low, high] = [ratio.value, ratio.low.max(0.0), ratio.high].map(|ratio| percent(ratio - 1.0));
+    Some([format!("{change} bad"), low, high])
+}
+
 /// Returns the relative difference and its confidence bounds as fractions, or `None` if either side's latency is
 /// unmeasurable because of failures.
 pub(crate) fn relative(results: &StudyResults, comparison: &Comparison) -> Option<(f64, f64, f64)> {
     comparison.relative.filter(|_| !failed_request_latency::is_in_comparison(results, comparison))
-}
-
-/// Formats the absolute size of a difference with its margin of error. The caller must first check that neither side
-/// has the one-hour placeholder latency of failed requests.
-pub(crate) fn behind(comparison: &Comparison, unit: &str) -> String {
-    let size = comparison.difference.abs();
-    let half = comparison.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
-    let text = format::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit));
-    match text.as_str() {
-        "1 replicas" | "1 nodes" | "1 pods" | "1 requests" => text.trim_end_matches('s').to_owned(),
-        _ => text,
-    }
 }
 
 /// Returns the unit of a difference: percentage points ("pp") for percentages, and otherwise `unit` itself.
@@ -235,12 +272,16 @@ mod tests {
     use super::*;
     use crate::study_fixtures::{balancers, failing, tied};
 
+    fn headline(results: &StudyResults) -> String {
+        crate::ranking::Ranking::new(results).headline()
+    }
+
     #[test]
     fn headline_names_winners_and_their_significance() {
         let mut results = balancers();
-        insta::assert_snapshot!(headline(&results), @"Choose balancer=LeastConnections: it has the best p99 latency at 1 of 2 values of rate, and is tied at the rest.");
+        insta::assert_snapshot!(headline(&results), @"Choose LeastConnections: no other is significantly better in p99 latency at rate=100/s and rate=180/s. At rate=180/s, against Random, LeastConnections lowers the p99 latency from 150 ms to 90.0 ms.");
         results.winners.remove(0);
-        insta::assert_snapshot!(headline(&results), @"At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind.");
+        insta::assert_snapshot!(headline(&results), @"No configuration passes at rate=100/s. Choose LeastConnections: no other is significantly better in p99 latency at rate=180/s. At rate=180/s, against Random, LeastConnections lowers the p99 latency from 150 ms to 90.0 ms.");
         results.winners.clear();
         insta::assert_snapshot!(headline(&results), @"2 comparisons: 1 better, 1 inconclusive.");
         results.comparisons.clear();
@@ -248,7 +289,7 @@ mod tests {
         (results.frontier, results.frontier_metrics) = (vec![1, 3], vec![0]);
         insta::assert_snapshot!(headline(&results), @"The Pareto frontier of latency.p99 has 2 of 4 configurations.");
         results.unmet = vec!["p99 < 20ms".to_owned(), "cost < 5".to_owned()];
-        insta::assert_snapshot!(headline(&results), @"No configuration meets p99 < 20ms and cost < 5. The Pareto frontier of latency.p99 has 2 of 4 configurations.");
+        insta::assert_snapshot!(headline(&results), @"No configuration meets p99 < 20ms and cost < 5.");
     }
 
     #[test]
@@ -265,24 +306,17 @@ mod tests {
     #[test]
     fn configuration_labels_include_parameter_names() {
         let results = balancers();
-        assert_eq!(point_label(&results, 1), "rate=100/s balancer=LeastConnections");
-        assert_eq!(label_within_group(&results, &results.winners[0], 1), "balancer=LeastConnections");
+        assert_eq!(configuration_label(&results, 1), "rate=100/s balancer=LeastConnections");
+        assert_eq!(point_label(&results, 1), "rate=100/s LeastConnections");
         assert_eq!(point_label(&failing(), 1), "pr");
     }
 
     #[test]
-    fn headline_reports_ties_and_counts_infeasible_configurations() {
-        assert_eq!(
-            headline(&tied()),
-            "The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations misses \
-             a constraint or a check."
-        );
+    fn headline_reports_ties() {
+        insta::assert_snapshot!(headline(&tied()), @"Choose any of web=3 orders=8 and web=4 orders=7: there is no significant difference in node-hours. Against web=4 orders=8, web=3 orders=8 lowers the node-hours from 0.400 h to 0.367 h, but lowers the good request rate from 99.80% to 99.35%.");
         let mut results = failing();
         results.points[1].estimates = results.points[0].estimates.clone();
-        assert_eq!(
-            headline(&results),
-            "No significant difference between base and pr (tied at p99 latency including failures 5.22 ± 0.14 ms)."
-        );
+        insta::assert_snapshot!(headline(&results), @"Choose any of base and pr: there is no significant difference in p99 latency including failures.");
     }
 
     #[test]
@@ -291,7 +325,7 @@ mod tests {
         let worse = &results.comparisons[0];
         assert_eq!(value(&results, 1, 0), "n/a (over 1% failed)");
         assert_eq!((difference(&results, worse).as_str(), relative(&results, worse)), ("n/a (over 1% failed)", None));
-        assert!(headline(&results).ends_with("next is pr, n/a (over 1% failed), error rate from 0% to 1.70%."));
+        assert!(headline(&results).ends_with("Against pr, it raises the success rate from 98.30% to 100%."));
         assert_eq!(
             describe_regression(&results, worse),
             "latency_all.p99 of pr is n/a (over 1% failed); error rate from 0% to 1.70%"

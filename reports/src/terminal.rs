@@ -17,7 +17,7 @@ mod table;
 
 pub use brief::brief;
 use sim_core::results::{Results, Verdict};
-pub use study::{study, study_with_constraints};
+pub use study::{ranked_study, study, study_with_constraints};
 
 use crate::{format, metrics_by_subject, summary};
 

@@ -76,6 +76,12 @@ pub fn built_in_library() -> Vec<(String, String)> {
     described(built_in::SCENARIOS)
 }
 
+/// The name and description of each built-in study.
+#[doc(hidden)]
+pub fn built_in_studies() -> Vec<(String, String)> {
+    described(&gameday_analysis::built_in::studies())
+}
+
 fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
     // Parse only the file's outline to find the description. That is much faster than deserialising each scenario.
     let description = |text: &str| ron::from_str(&text[text::Outline::parse(text).ok()?.span("description")?]).ok();

@@ -9,10 +9,11 @@ use super::Cli;
 /// The width of the help, in columns.
 const WIDTH: usize = 100;
 /// The heading and the subcommands of each group. All others follow in a last group.
-const GROUPS: [(&str, &str); 4] = [
-    ("Start here", "run audit new list play"),
-    ("Test in CI", "test review compare snapshot"),
-    ("Plan and improve", "capacity advise search sweep durability"),
+const GROUPS: [(&str, &str); 5] = [
+    ("Start here", "run new list play"),
+    ("Compare strategies", "sweep compare"),
+    ("Test in CI", "test audit review"),
+    ("Plan and improve", "capacity advise search durability"),
     ("Describe your system", "import verify check explain fmt"),
 ];
 

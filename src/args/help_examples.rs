@@ -3,8 +3,9 @@
 pub(super) const GAMEDAY: &str = "\
 Examples:
   gameday run black-friday --open
-  gameday audit .
-  gameday new --out shop.ron";
+  gameday new --out shop.ron
+  gameday sweep autoscalers
+  gameday test --update";
 
 pub(super) const RUN: &str = "\
 Examples:

@@ -125,8 +125,12 @@ pub(crate) struct CompareArgs {
     /// Override a field in every scenario and variant, such as duration=1min
     #[arg(help_heading = RUNS, long, value_name = "PATH=VALUE")]
     common: Vec<String>,
-    #[command(flatten)]
-    selection: Selection,
+    /// Use this entry of the scenario's `environments`
+    #[arg(help_heading = RUNS, long, value_name = "NAME")]
+    env: Option<String>,
+    /// Use this entry of the scenario's `experiments`; repeat it to compare several, of which the first is the baseline
+    #[arg(help_heading = RUNS, long, value_name = "NAME")]
+    pub(crate) experiment: Vec<String>,
     /// Exit with code 4 if a check starts to fail, if there is new harm, or if harm or a metric is significantly worse
     /// than in the baseline by at least this percentage
     #[arg(help_heading = CHECKS, long, value_name = "PERCENT")]
@@ -360,6 +364,7 @@ fn probability(text: &str) -> Result<Ratio, String> {
 impl CompareArgs {
     /// The overrides of every scenario and variant.
     pub(crate) fn common(&self) -> Vec<String> {
-        [self.selection.overrides(), self.common.clone()].concat()
+        let experiment = self.experiment.first().filter(|_| self.experiment.len() == 1).cloned();
+        [Selection { env: self.env.clone(), experiment }.overrides(), self.common.clone()].concat()
     }
 }

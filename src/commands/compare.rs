@@ -16,23 +16,25 @@ use gameday_analysis::record::RunRecord;
 use gameday_experiments::paired::relative_change;
 use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_experiments::study::{
-    CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
+    CellName, Contrast, MARGIN, Record, Replications, Request, StudyAssessment, Variant, across_metrics, split_outside,
 };
 use gameday_spec::text::Diagnostics;
 use gate::Gate;
+use reports::ranking::Ranking;
+use reports::terminal::ranked_study;
 use serde_json::json;
 use sim_core::metric_value::Metric;
 use sim_core::results;
 use sim_core::study::{StudyResults, Verdict};
 use stored_results::Recordings;
 
-use crate::args::{CompareArgs, Format, StudyArgs};
+use crate::args::{CompareArgs, Format, Selection, StudyArgs};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
 use crate::results_folder::{self, Kind};
 use crate::stored_results::sweep::{self, StoredPlan};
 use crate::stored_results::{Simulator, marked, merged};
-use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
+use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, rank, save_and_print};
 use crate::{import_hints, shell_command};
 
 /// A comparison cannot pass if a metric is worse by this fraction, unless `--fail-on-regression` allows more.
@@ -63,7 +65,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if kept == 0 {
         return compare_runs(args, console);
     }
-    if kept < places.len() || !args.set.is_empty() || !args.common().is_empty() {
+    if kept < places.len() || !args.set.is_empty() || !args.common().is_empty() || !args.experiment.is_empty() {
         bail!("a study's results can be compared only with another study's, without --set or --common");
     }
     let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
@@ -76,7 +78,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     };
     warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
     let gate = sweep_gate(&places, margin)?;
-    show(&results, &[], &gate, args, console)?;
+    show(&results, &Ranking::new(&results), &gate, args, console)?;
     Ok(exit(args, &results, &gate, console))
 }
 
@@ -118,14 +120,14 @@ fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
 
 fn show(
     results: &StudyResults,
-    limits: &[Limit],
+    ranking: &Ranking,
     gate: &Gate,
     args: &CompareArgs,
     console: &Console,
 ) -> anyhow::Result<()> {
     console.result(&match args.study.format {
         Format::Json => format!("{:#}\n", marked(merged(json!(results), gate_json(args, results, gate)))),
-        Format::Human => console.fit(|width, color| gate.terminal(&summary(results, limits, width, color), width)),
+        Format::Human => console.fit(|width, color| gate.terminal(&ranked_study(ranking, true, width, color), width)),
     })
 }
 
@@ -182,8 +184,8 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
     let plan = &prepared.plan;
     let place = args.study.out.as_ref().map(|path| StudyFolder::begin(path, plan, false, console)).transpose()?;
-    let (results, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
-        (Ended::Results(results, _), observed) => (results, observed),
+    let (results, samples, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
+        (Ended::Results(results, samples), observed) => (results, samples, observed),
         (Ended::Missing(missing), _) => bail!("{missing} runs are missing"),
         (Ended::Stopped, _) => return Ok(session.stopped(place.as_ref())),
     };
@@ -192,18 +194,21 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut gate = Gate::default();
     gate.check_disruption(&sides, &prepared.configurations);
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
+
+    let assessed = StudyAssessment::new(plan, &samples, &results);
+    let ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
     let addition = Addition {
         verdicts: Vec::new(),
-        charted: Vec::new(),
+        ranking: ranking.clone(),
         overlaid: Vec::new(),
         json: gate_json(args, &results, &gate),
         answer: (
             "compare",
-            answer::answer(&results, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results))),
+            answer::answer(&ranking, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results))),
         ),
         sentences: gate.sentences(),
     };
-    let print = || show(&results, &plan.limits, &gate, args, console);
+    let print = || show(&results, &ranking, &gate, args, console);
     if let exit @ Exit::Interrupted = save_and_print(&results, (plan, addition), place, console, print)? {
         return Ok(exit);
     }
@@ -212,6 +217,10 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
 
 /// The variants to compare: each file, followed by the `--set` variants of the first.
 fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
+    if args.experiment.len() > 1 {
+        return experiments(args);
+    }
+
     let mut variants = Vec::new();
     let mut known = BTreeMap::new();
     for file in &args.files {
@@ -238,6 +247,20 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
         bail!("nothing to compare: pass a second scenario, or add a variant with --set");
     }
     Ok(variants)
+}
+
+/// One variant for each `--experiment`.
+fn experiments(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
+    let file = &args.files[0];
+    if args.files.len() > 1 || is_folder(file) || !args.set.is_empty() {
+        bail!("several experiments need one scenario file, and no --set; change all of them with --common");
+    }
+
+    let variant = |name: &String| {
+        let set = Selection { env: None, experiment: Some(name.clone()) }.overrides();
+        Variant { label: name.clone(), file: file.clone(), set }
+    };
+    Ok(args.experiment.iter().map(variant).collect())
 }
 
 /// A variant's label: its overrides with only the last part of each path, as in `balancer=Random, queue=20`.

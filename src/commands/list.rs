@@ -48,6 +48,7 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
                     let studies = files(&studies);
                     let all = json!({
                         "scenarios": scenarios, "outages": files(&outages), "studies": studies,
+                        "built_in_studies": files(&scenarios::built_in_studies()),
                         "library": files(&library), "strategies": strategies, "schema": schema,
                     });
                     format!("{all:#}\n")

@@ -1,4 +1,4 @@
-//! `gameday new`: copies a template, a built-in scenario or a CI workflow, or writes a project file.
+//! `gameday new`: copies a template, a built-in scenario, a study or a CI workflow, or writes a project file.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -38,7 +38,7 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     if args.list {
         let lines = TEMPLATES.iter().map(|(name, about, _)| format!("{name:10}{about}\n"));
         console.result(&lines.collect::<String>())?;
-        console.note("`gameday new NAME` also copies any built-in scenario (see `gameday list`)");
+        console.note("`gameday new NAME` also copies any built-in scenario or study (see `gameday list`)");
         console.note("`gameday new project` writes a gameday.ron with the deployments of this repository");
         return Ok(Exit::Pass);
     }
@@ -49,12 +49,16 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
         return project(args.out.as_deref().unwrap_or(Path::new(project::FILE)), console);
     }
     let template = TEMPLATES.iter().find(|(name, ..)| *name == args.template).map(|(.., text)| *text);
+    let study = built_in::studies().into_iter().find(|(name, _)| *name == args.template).map(|(_, text)| text);
     // Accept a `.ron` suffix on built-in names: `hello` selects the template, and `hello.ron` the library scenario.
-    let Some(text) = template.or_else(|| built_in::text(args.template.trim_end_matches(".ron"))) else {
-        let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(built_in::all().into_iter().map(|(name, _)| name));
+    let Some(text) = template.or(study).or_else(|| built_in::text(args.template.trim_end_matches(".ron"))) else {
+        let known = TEMPLATES
+            .iter()
+            .map(|(name, ..)| *name)
+            .chain(built_in::all().into_iter().chain(built_in::studies()).map(|(name, _)| name));
         bail!("unknown template `{}`: {}", args.template, did_you_mean(&args.template, known));
     };
-    let data = data_files::built_in_files(text);
+    let data = if study.is_some() { Vec::new() } else { data_files::built_in_files(text) };
     match &args.out {
         // If the output file already exists, do not extract the data files, because `write` will fail below and report
         // the error.
@@ -69,7 +73,12 @@ pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
     }
     write(text, args.out.as_deref(), console)?;
     if let Some(path) = &args.out {
-        console.next(&shell_command::suggested(if text.contains("experiments:") { "test" } else { "run" }, path, &[]));
+        let subcommand = match study {
+            Some(_) => "sweep",
+            None if text.contains("experiments:") => "test",
+            None => "run",
+        };
+        console.next(&shell_command::suggested(subcommand, path, &[]));
     }
     Ok(Exit::Pass)
 }

@@ -14,7 +14,7 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
 use crate::shell_command::quoted;
 use crate::stored_results::merged;
-use crate::study::{Session, StudyFolder, StudyVerdict, save_and_print, summary};
+use crate::study::{Session, StudyFolder, StudyVerdict, save_and_print};
 
 pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
@@ -51,7 +51,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     let Some((tuned, assessed)) = tuned.context("cannot save a completed run")? else {
         return Ok(session.stopped(place.as_ref()));
     };
-    let verdict = StudyVerdict::new(&tuned.results, assessed);
+    let verdict = StudyVerdict::new(&prepared.plan, &tuned.results, assessed, None);
     let addition = verdict.addition("tune", &tuned.results, &prepared.plan);
     let exit = save_and_print(&tuned.results, (&prepared.plan, addition), place, console, || {
         match args.study.format {
@@ -60,8 +60,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
                 console.result(&format!("{:#}\n", merged(object, verdict.json())))
             }
             Format::Human => {
-                let text =
-                    |width, color| summary(&tuned.results, &prepared.plan.limits, width, color) + &verdict.text(width);
+                let text = |width, color| verdict.text(console.is_verbose(), width, color);
                 console.result(&console.fit(text))?;
                 console.result(&answer(&tuned, &prepared.plan, &search))
             }

@@ -1,6 +1,7 @@
 //! Code shared by the subcommands that run studies: applies the options, runs the plan and prints the results.
 
 mod dry_run_estimate;
+mod ranking;
 mod run_store;
 mod study_folder;
 mod verdict;
@@ -11,11 +12,11 @@ use std::sync::atomic::AtomicBool;
 use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
 use gameday_experiments::study::{
-    Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
+    Contrast, Finished, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
 };
 use gameday_spec::text::Diagnostics;
+pub(crate) use ranking::rank;
 use rayon::ThreadPool;
-use reports::{Constraint, terminal};
 pub(crate) use run_store::{Cells, cell_files, of_run};
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
@@ -186,13 +187,16 @@ pub(crate) fn conclude_sweep(
     (format, gate): (Format, &SweepGate),
     console: &Console,
 ) -> anyhow::Result<Exit> {
-    let verdict = StudyVerdict::new(results, StudyAssessment::new(plan, samples, results));
+    let verdict = StudyVerdict::new(
+        plan,
+        results,
+        StudyAssessment::new(plan, samples, results),
+        Some(Contrast::new(plan, samples, results)),
+    );
     let print = || {
         console.result(&match format {
             Format::Json => format!("{:#}\n", marked(merged(json!(results), verdict.json()))),
-            Format::Human => {
-                console.fit(|width, color| summary(results, &plan.limits, width, color) + &verdict.text(width))
-            }
+            Format::Human => console.fit(|width, color| verdict.text(console.is_verbose(), width, color)),
         })
     };
     let fail_on = if gate.no_fail { FailOn::Nothing } else { FailOn::Failure }.or_strict(gate.fail_on_inconclusive);
@@ -200,16 +204,6 @@ pub(crate) fn conclude_sweep(
         Exit::Pass => fail_on.exit(verdict.verdict, Exit::CheckFailed),
         interrupted => interrupted,
     })
-}
-
-/// The results of a study for a terminal.
-pub(crate) fn summary(results: &StudyResults, limits: &[Limit], width: usize, color: bool) -> String {
-    let constraint = |limit: &Limit| {
-        let metric = results.metrics.iter().position(|metric| *metric == limit.metric)?;
-        Some(Constraint::new(&limit.text, metric, limit.value))
-    };
-    let constraints: Vec<Constraint> = limits.iter().filter_map(constraint).collect();
-    terminal::study_with_constraints(results, &constraints, width, color)
 }
 
 /// The default results folder, `results/NAME-sweep`. The suffix separates it from a run of the same scenario.

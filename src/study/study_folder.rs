@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_experiments::study::{Plan, variants, with_replicas};
+use gameday_experiments::study::{Plan, variants};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::answer::Answer;
+use reports::ranking::Ranking;
 use serde_json::json;
 use sim_core::digest::Digest;
 use sim_core::results::Verdict;
@@ -34,8 +35,7 @@ pub(crate) struct StudyFolder {
 pub(crate) struct Addition {
     /// The verdict of each configuration of a sweep. Empty for a comparison.
     pub(crate) verdicts: Vec<Option<Verdict>>,
-    /// The verdicts for the charts, in which a missed limit is a failure. Empty if there is nothing to pass or fail.
-    pub(crate) charted: Vec<Option<Verdict>>,
+    pub(crate) ranking: Ranking,
     /// The configurations whose time series are overlaid. Empty selects them by their rank.
     pub(crate) overlaid: Vec<usize>,
     /// An object with further keys of `study.json`.
@@ -101,7 +101,7 @@ impl StudyFolder {
             return Ok(Err(self));
         }
         let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
-        let Addition { verdicts, charted, overlaid, json, answer, sentences } = addition;
+        let Addition { verdicts, ranking, overlaid, json, answer, sentences } = addition;
         let study = format!("{:#}\n", marked(merged(json!(results), json)));
         // Of the processes that share a folder, only the first to finish writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {
@@ -113,12 +113,10 @@ impl StudyFolder {
         if !verdicts.is_empty() {
             self.cells.folder.write("configurations.csv", reports::csv::configurations(results, &verdicts))?;
         }
-        let costed = if charted.is_empty() { results } else { &with_replicas(plan, results, &self.cells) };
         let points = overlaid.iter().map(|at| results.points[*at].clone()).collect();
         let chosen = if overlaid.is_empty() { results } else { &StudyResults { points, ..results.clone() } };
         let variants = variants(plan, chosen, &self.cells);
-        let plots =
-            [reports::plot::verdict_plots(costed, &charted), reports::study_plots(results, variants.as_ref())].concat();
+        let plots = [reports::plot::opening_plots(&ranking), reports::study_plots(results, variants.as_ref())].concat();
         let image = |plot| (!is_requested()).then(|| reports::png(plot));
         let Some(images) = plots.par_iter().map(image).collect::<Option<Vec<_>>>() else { return Ok(Err(self)) };
         for (plot, image) in plots.iter().zip(images) {
@@ -127,7 +125,7 @@ impl StudyFolder {
         }
         let source = (plan.text.as_str(), plan.command.as_str());
         let page = reports::html::study_with_answer(
-            (results, (costed, &charted)),
+            (results, &ranking),
             variants.as_ref(),
             source,
             (answer.0, &answer.1),

@@ -1,14 +1,15 @@
 //! Describes the verdict of a sweep or a tuning search, and the configurations that their assessment rejects.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Answer, Plan, StudyAssessment};
+use gameday_experiments::study::{Answer, Contrast, Plan, StudyAssessment};
 use reports::answer::Answer as PageAnswer;
-use reports::terminal::paragraph;
+use reports::ranking::Ranking;
+use reports::terminal::{paragraph, ranked_study};
 use serde_json::{Value, json};
 use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
-use super::Addition;
+use super::{Addition, rank};
 use crate::incident_facts::incident_facts;
 use crate::shell_command;
 
@@ -19,43 +20,35 @@ pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
     /// Why the study has that verdict, as a clause.
     reason: String,
+    /// The same for JSON, with the full label of the winner.
+    full_reason: String,
     /// The index of each rejected configuration, and a sentence about it.
     rejected: Vec<(usize, String)>,
     assessments: Vec<Option<Assessment>>,
     answer: Answer,
     varies_demands: bool,
-    misses_limits: Vec<bool>,
+    ranking: Ranking,
 }
 
 impl StudyVerdict {
-    pub(crate) fn new(results: &StudyResults, assessed: StudyAssessment) -> StudyVerdict {
-        let label = |point: usize| reports::configuration_label(results, point);
-        let first_reason = |found: &Assessment| {
-            reports::verdict::reasons(&found.check_results(), found.conditions()).into_iter().next()
-        };
-        let reason = match &assessed.answer {
-            Answer::Recommended(point) => match assessed.points[*point].as_ref().map(first_reason) {
-                None => "an earlier release stored the runs, without their checks; run the sweep again".to_owned(),
-                Some(None) if assessed.varies_demands => {
-                    format!("each load and fault has a configuration that passes, such as {}", label(*point))
-                }
-                Some(None) => format!("{} passes", label(*point)),
-                Some(Some(reason)) => format!("with {}, {reason}", label(*point)),
-            },
-            Answer::GroupUnacceptable(point) => {
-                format!("{} is not acceptable, and has no acceptable alternative", label(*point))
-            }
-            Answer::AlternativesUntried(point) => {
-                format!("{} is not acceptable, and the sweep did not try all its alternatives", label(*point))
-            }
-            Answer::UnequalDemands(point) => {
-                format!("{} is the best, but the candidates differ in their traffic, faults or checks", label(*point))
-            }
-            Answer::NearLimit(point, limit) => {
-                format!("the interval of {} includes the limit {limit}; add replications", label(*point))
-            }
-            _ => "no configuration is acceptable".to_owned(),
-        };
+    pub(crate) fn new(
+        plan: &Plan,
+        results: &StudyResults,
+        mut assessed: StudyAssessment,
+        contrast: Option<Contrast>,
+    ) -> StudyVerdict {
+        let ranking = rank(plan, results, &assessed, contrast);
+        let label = |point: usize| ranking.label(point);
+        let full_reason = reason(&assessed, &|point| reports::configuration_label(results, point));
+        // Of several tied configurations, the ranking prefers the cheapest that is as sure to pass.
+        if let Answer::Recommended(point) = assessed.answer
+            && let Some(choice) = ranking.choice().filter(|_| !assessed.varies_demands)
+            && ranking.verdicts.get(choice) == ranking.verdicts.get(point)
+        {
+            assessed.answer = Answer::Recommended(choice);
+        }
+        let reason = reason(&assessed, &label);
+
         let rejection = |(point, found): (usize, &Option<Assessment>)| {
             let found = found.as_ref().filter(|found| !found.is_eligible())?;
             let missed = found.checks().iter().filter(|own| !own.expects_harm && !own.is_acceptable());
@@ -67,17 +60,23 @@ impl StudyVerdict {
         StudyVerdict {
             verdict: assessed.verdict(),
             reason,
+            full_reason,
             rejected,
             assessments: assessed.points,
             answer: assessed.answer,
             varies_demands: assessed.varies_demands,
-            misses_limits: assessed.misses_limits,
+            ranking,
         }
     }
 
     /// The keys that the verdict adds to the JSON object of the results.
     pub(crate) fn json(&self) -> Value {
-        json!({ "verdict": self.verdict, "reason": self.reason, "assessments": self.assessments })
+        json!({
+            "verdict": self.verdict,
+            "reason": self.full_reason,
+            "choice": self.ranking.choice(),
+            "assessments": self.assessments,
+        })
     }
 
     fn headline(&self) -> String {
@@ -90,26 +89,23 @@ impl StudyVerdict {
         sentences.chain((more > 0).then(|| format!("{more} more.")))
     }
 
-    /// The rejected configurations and the verdict, for a terminal.
-    pub(crate) fn text(&self, width: usize) -> String {
+    /// The ranking, the rejected configurations and the verdict, for a terminal.
+    pub(crate) fn text(&self, has_details: bool, width: usize, color: bool) -> String {
+        let ranking = ranked_study(&self.ranking, has_details, width, color);
         let heading = if self.rejected.is_empty() { "" } else { "\nNot passing\n" };
         let rejected: String = self.listed().map(|sentence| paragraph("  - ", &sentence, width)).collect();
-        format!("{heading}{rejected}\n{}", paragraph("", &self.headline(), width))
+        format!("{ranking}{heading}{rejected}\n{}", paragraph("", &self.headline(), width))
     }
 
     /// What the verdict adds to the results folder.
     pub(crate) fn addition(&self, subcommand: &'static str, results: &StudyResults, plan: &Plan) -> Addition {
         let rejected = self.listed().map(|sentence| format!("Not passing: {sentence}"));
         let verdicts = Vec::from_iter(self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)));
-        let charted = verdicts.iter().zip(&self.misses_limits);
-        let charted = charted.map(|(verdict, misses)| if *misses { Some(Verdict::Fail) } else { *verdict });
-        // Without checks and limits, every configuration is inconclusive, which is not worth a chart.
-        let charted = Vec::from_iter(charted.filter(|_| self.has_checks() || !plan.limits.is_empty()));
         Addition {
             json: self.json(),
-            answer: (subcommand, self.page_answer(results, plan, &charted)),
+            answer: (subcommand, self.page_answer(results, plan)),
             verdicts,
-            charted,
+            ranking: self.ranking.clone(),
             overlaid: Vec::new(),
             sentences: [self.headline()].into_iter().chain(rejected).collect(),
         }
@@ -120,10 +116,10 @@ impl StudyVerdict {
     }
 
     /// The best configuration is the headline of the report, unless the verdict contradicts it.
-    fn page_answer(&self, results: &StudyResults, plan: &Plan, verdicts: &[Option<Verdict>]) -> PageAnswer {
-        let count = |verdict| verdicts.iter().filter(|own| **own == Some(verdict)).count();
+    fn page_answer(&self, results: &StudyResults, plan: &Plan) -> PageAnswer {
+        let count = |verdict| self.ranking.verdicts.iter().filter(|own| **own == Some(verdict)).count();
         let all = self.assessments.len();
-        let ranking = reports::study_headline(results);
+        let ranking = self.ranking.headline();
         let mut answer = match (self.verdict, count(Verdict::Fail)) {
             (Verdict::Inconclusive, _) if !self.has_checks() => {
                 PageAnswer::new(Verdict::Inconclusive, "Inconclusive: ranked, but there are no checks", &ranking)
@@ -132,6 +128,9 @@ impl StudyVerdict {
             (Verdict::Pass, failed) => {
                 let label = format!("Passed with the best choice; {failed} of {all} configurations failed");
                 PageAnswer::new(Verdict::Pass, &label, &ranking)
+            }
+            (Verdict::Fail, _) if results.winners.len() < self.ranking.groups.len() => {
+                PageAnswer::of(Verdict::Fail, &ranking)
             }
             (Verdict::Fail, failed @ 1..) => {
                 PageAnswer::of(Verdict::Fail, &format!("{failed} of {all} configurations failed: {}.", self.reason))
@@ -150,12 +149,8 @@ impl StudyVerdict {
         }
         let facts = deciding.map(incident_facts).unwrap_or_default();
         facts.iter().for_each(|(label, text)| answer.reason(label, text));
-        if self.verdict != Verdict::Pass && self.has_checks() && !results.winners.is_empty() {
+        if self.verdict != Verdict::Pass && self.has_checks() && results.winners.len() == self.ranking.groups.len() {
             answer.reason("Ranking", &ranking);
-        }
-        let labels = [("Fail", Verdict::Fail), ("Inconclusive", Verdict::Inconclusive), ("Pass", Verdict::Pass)];
-        for (label, verdict) in labels.into_iter().filter(|(_, own)| count(*own) > 0) {
-            answer.number(label, &count(verdict).to_string(), &format!("of {all} configurations"));
         }
         let (text, point) = self.next_step(results);
         let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
@@ -182,8 +177,6 @@ impl StudyVerdict {
     fn next_step(&self, results: &StudyResults) -> (&'static str, Option<usize>) {
         let needs_replications =
             |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
-        let is_unproven =
-            |point: &usize| self.assessments[*point].as_ref().is_none_or(|own| own.verdict() != Verdict::Pass);
         match self.answer {
             Answer::GroupUnacceptable(point) => {
                 ("To find a fix, run `gameday advise` with the same scenario and:", Some(point))
@@ -206,18 +199,41 @@ impl StudyVerdict {
             Answer::Recommended(_) if self.varies_demands || results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
-            Answer::Recommended(_) if results.winners[0].rivals.iter().any(is_unproven) => (
-                "Not all of the tied configurations are shown to pass. Take the cheapest one that passes in the chart.",
-                None,
-            ),
-            Answer::Recommended(_) if !results.winners[0].rivals.is_empty() => {
-                ("Any of the tied configurations will do, so take the cheapest.", None)
-            }
             Answer::Recommended(point) => ("Apply the best configuration:", Some(point)),
             _ => (
                 "None of these values helps enough. Run `gameday advise` on the scenario to find the root cause and a fix.",
                 None,
             ),
         }
+    }
+}
+
+/// Why a study has its verdict, as a clause. `label` names a configuration.
+fn reason(assessed: &StudyAssessment, label: &dyn Fn(usize) -> String) -> String {
+    let first_reason =
+        |found: &Assessment| reports::verdict::reasons(&found.check_results(), found.conditions()).into_iter().next();
+
+    match &assessed.answer {
+        Answer::Recommended(point) => match assessed.points[*point].as_ref().map(first_reason) {
+            None => "an earlier release stored the runs, without their checks; run the sweep again".to_owned(),
+            Some(None) if assessed.varies_demands => {
+                format!("each load and fault has a configuration that passes, such as {}", label(*point))
+            }
+            Some(None) => format!("{} passes", label(*point)),
+            Some(Some(reason)) => format!("with {}, {reason}", label(*point)),
+        },
+        Answer::GroupUnacceptable(point) => {
+            format!("{} is not acceptable, and has no acceptable alternative", label(*point))
+        }
+        Answer::AlternativesUntried(point) => {
+            format!("{} is not acceptable, and the sweep did not try all its alternatives", label(*point))
+        }
+        Answer::UnequalDemands(point) => {
+            format!("{} is the best, but the candidates differ in their traffic, faults or checks", label(*point))
+        }
+        Answer::NearLimit(point, limit) => {
+            format!("the interval of {} includes the limit {limit}; add replications", label(*point))
+        }
+        _ => "no configuration is acceptable".to_owned(),
     }
 }

@@ -45,7 +45,7 @@ fn the_summary_of_the_shop_fits_on_one_screen_and_verbose_has_the_rest() {
 fn a_run_opens_with_its_verdict_cause_and_next_step() {
     let scratch = Scratch::new("first-screen-run", "api.ron", &api("", ""));
     scratch.expect(0, "run api.ron --out out");
-    assert!(answer(&scratch, "out/report.html").starts_with("PASSED (1 of 1 checks) The check passed. Next step."));
+    assert!(answer(&scratch, "out/report.html").starts_with("PASSED (1 of 1 checks) The system met its targets for "));
     scratch.expect(99, "run api.ron --out out --set workloads.users.rate=120/s");
     let text = answer(&scratch, "out/report.html");
     let parts = [
@@ -65,7 +65,7 @@ fn a_sweep_opens_with_its_failed_configuration_and_its_cost() {
     );
     assert!(answer(&scratch, "out/report.html").contains("1 of 3 configurations failed"));
     assert!(described(&scratch, "verdicts").contains("configuration. replicas=1: FAIL"));
-    assert!(described(&scratch, "cost-and-reliability").contains("replicas=3: 3 swept replicas, 100%"));
+    assert!(described(&scratch, "cost-and-reliability").contains("replicas=3: 3 replicas, 100%"));
 }
 
 #[test]
@@ -115,7 +115,8 @@ fn a_sweep_of_sizes_fails_if_none_passes_at_one_of_its_loads() {
     };
     scratch.expect(99, &sweep("1,2"));
     assert!(
-        answer(&scratch, "out/report.html").starts_with("Failed 2 of 4 configurations failed: replicas=2 rate=120/s")
+        answer(&scratch, "out/report.html")
+            .starts_with("Failed No configuration passes at rate=120/s. The closest is ")
     );
     scratch.expect(0, &sweep("1,3"));
 }

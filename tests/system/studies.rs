@@ -44,12 +44,9 @@ fn a_killed_sweep_resumes_with_identical_results() {
     let long = ["--goal", "min p99", "--set", "duration=2min", "--out"];
     let (code, text) = scratch.code_and_output(&sweep_with(&[&long[..], &["whole", "--threads", "1"]].concat()));
     assert_eq!(code, 0, "{text}");
-    assert!(text.contains("the best is balancer=LeastConnections with p99 latency"), "{text}");
+    assert!(text.contains("Choose LeastConnections"), "{text}");
     let page = fs::read_to_string(scratch.0.join("whole/report.html")).unwrap();
-    assert!(
-        page.contains("Choose balancer=LeastConnections") && page.contains("gameday sweep queue.ron --param"),
-        "{page}"
-    );
+    assert!(page.contains("Choose LeastConnections") && page.contains("gameday sweep queue.ron --param"), "{page}");
     assert!(!page.contains("--threads") && scratch.0.join("whole/plots/latency-p99-heat.png").exists());
     let again = sweep_with(&[&long[..], &["killed", "--threads", "2"]].concat());
     let mut child = scratch.command(&again).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
@@ -265,6 +262,6 @@ fn every_library_study_is_valid_and_documented() {
         let prepared = request.whole_study(&Default::default()).unwrap_or_else(|e| panic!("{e}"));
         assert!(prepared.plan.goal.is_some() && prepared.plan.compares, "{}", file.display());
         let lesson = fs::read_to_string(&file).unwrap();
-        assert!(lesson.starts_with("// ") && lesson.contains("gameday sweep scenarios/studies/"), "{}", file.display());
+        assert!(lesson.starts_with("// ") && lesson.contains("gameday sweep "), "{}", file.display());
     }
 }

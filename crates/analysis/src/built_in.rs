@@ -28,6 +28,11 @@ pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "zone-outage"
 };
 
+/// The path and text of each built-in study. No scenario has the name of one.
+static STUDIES: &[(&str, &str)] = embed! { ".ron":
+    "studies/autoscalers" "studies/load-balancers" "studies/raft-settings" "studies/retry-policies" "studies/rollouts"
+};
+
 /// The path and text of each data file that the library's scenarios use.
 pub static DATA: &[(&str, &str)] = embed! { "":
     "data/AZURE-LLM-NOTICE.txt" "data/WORLDCUP98-NOTICE.txt" "data/alerts/deployments.yaml"
@@ -47,19 +52,25 @@ pub fn all() -> Vec<(&'static str, &'static str)> {
     [SCENARIOS, outages::OUTAGES].concat()
 }
 
+/// The name and text of every built-in study.
+#[doc(hidden)]
+pub fn studies() -> Vec<(&'static str, &'static str)> {
+    STUDIES.iter().map(|(path, text)| (path.trim_start_matches("studies/"), *text)).collect()
+}
+
 /// The text of the built-in scenario called `name`.
 pub fn text(name: &str) -> Option<&'static str> {
     all().into_iter().find_map(|(known, text)| (known == name).then_some(text))
 }
 
-/// Reads the file at `path`, or the built-in scenario of that name. A local file called `NAME` or `NAME.ron` takes
-/// precedence.
+/// Reads the file at `path`, or the built-in scenario or study of that name. A local file called `NAME` or `NAME.ron`
+/// takes precedence.
 ///
 /// # Errors
 ///
 /// Returns the same errors as [`Source::read`].
 pub fn read(path: &str) -> Result<Source, Diagnostic> {
-    Source::read_or_built_in(path, &all())
+    Source::read_or_built_in(path, &[all(), studies()].concat())
 }
 
 /// Whether [`read`] takes `path` from the library rather than from a local file.

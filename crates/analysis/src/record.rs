@@ -12,10 +12,13 @@ use models::world::World;
 use sim_core::sim::Observer;
 
 use crate::assessment::{Evidence, demands_hash};
+use crate::behaviour::{Behaviour, Detail};
 use crate::cell::{Cell, strip_checksum, with_checksum};
 use crate::run::{self, Finished};
 use crate::{Progress, metrics};
 
+/// A study with more configurations records no strategies, to keep its folder small.
+const DETAILED_MAX: usize = 100;
 /// The tag of the line that holds the evidence as JSON. It is the first line of a record.
 pub(crate) const EVIDENCE: &str = "evidence\t";
 
@@ -40,7 +43,35 @@ pub fn simulate(
     stop: &AtomicBool,
 ) -> Option<RunRecord> {
     let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, observer, progress, stop)?;
-    let record = RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, &finished, replication);
+    complete(loaded, &finished, replication, None, stop)
+}
+
+/// Simulates one replication like [`simulate`], and adds the [`Behaviour`] that a study of so many `configurations` shows.
+pub fn simulate_in_study(
+    loaded: &Loaded,
+    replication: u32,
+    configurations: usize,
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> Option<RunRecord> {
+    let detail = match replication {
+        _ if configurations > DETAILED_MAX => Detail::Totals,
+        0 => Detail::Curves,
+        _ => Detail::Metrics,
+    };
+
+    let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, None, progress, stop)?;
+    complete(loaded, &finished, replication, Some(detail), stop)
+}
+
+fn complete(
+    loaded: &Loaded,
+    finished: &Finished,
+    replication: u32,
+    detail: Option<Detail>,
+    stop: &AtomicBool,
+) -> Option<RunRecord> {
+    let record = RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, finished, replication, detail);
     let (scenario, inputs) = (&loaded.scenario, &loaded.inputs);
     run::RangeRuns { scenario, inputs, index: replication, prepare: &|_| {}, stop }.add_to(
         record,
@@ -56,6 +87,7 @@ impl RunRecord {
         inputs: &gameday_spec::inputs::Inputs,
         finished: &Finished,
         replication: u32,
+        detail: Option<Detail>,
     ) -> RunRecord {
         let (values, evidence) = match &finished.overload {
             Some(message) => {
@@ -65,7 +97,9 @@ impl RunRecord {
             }
             None => {
                 let values = metrics::metrics(layout, &finished.replication);
-                let evidence = Evidence::new(layout, inputs, &finished.replication, &values);
+                let mut evidence = Evidence::new(layout, inputs, &finished.replication, &values);
+                evidence.behaviour =
+                    detail.map(|detail| Behaviour::new(layout, &finished.replication, &values, detail));
                 (values, evidence)
             }
         };

@@ -118,7 +118,7 @@ pub(crate) fn run_all(
     kept.retain(|(index, finished)| if completed > 0 { finished.is_complete } else { *index == 0 });
     let layout = Layout::of(scenario);
     let record = |(index, finished): &(u32, Finished)| {
-        let record = RunRecord::new(&layout, inputs, finished, *index);
+        let record = RunRecord::new(&layout, inputs, finished, *index, None);
         let furthest = std::sync::Mutex::new(0.0_f64);
         let advanced = |share: f64, _| {
             let mut furthest = furthest.lock().expect("reporting progress does not panic");
@@ -207,7 +207,7 @@ impl RangeRuns<'_> {
         let setup = Setup { scenario, inputs, seed: Seed::new(scenario.seed).replication(index), prepare, stop };
         let finished = setup.controlled(setup.replicate((), advanced));
         let is_whole = finished.is_complete || finished.overload.is_some();
-        let record = is_whole.then(|| RunRecord::new(&Layout::of(scenario), inputs, &finished, index))?;
+        let record = is_whole.then(|| RunRecord::new(&Layout::of(scenario), inputs, &finished, index, None))?;
         record.evidence.map(Arc::unwrap_or_clone)
     }
 }
@@ -273,7 +273,7 @@ pub fn assess(
     let setup = Setup { scenario, inputs, seed, prepare, stop };
     let finished = setup.controlled(setup.replicate(observer, &|_, _| {}));
     let layout = Layout::of(scenario);
-    let evidence = finished.is_complete.then(|| RunRecord::new(&layout, inputs, &finished, index).evidence)??;
+    let evidence = finished.is_complete.then(|| RunRecord::new(&layout, inputs, &finished, index, None).evidence)??;
     Some(Assessment {
         checks: assessment::assess(&[&evidence]).check_results(),
         incidents: metrics::detect_incidents(&layout, &finished.replication).to_vec(),

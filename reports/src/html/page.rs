@@ -35,6 +35,8 @@ pub(super) struct Page<'a> {
     answer: &'a Answer,
     /// The charts beside the answer.
     pub(super) lead: Vec<PagePlot>,
+    /// A table below the headline. It may be empty.
+    pub(super) table: Markup,
     sections: Vec<Section>,
     /// The position of the Charts section, its charts, and the number of others that were omitted.
     charts: (usize, Vec<PagePlot>, usize),
@@ -50,7 +52,15 @@ struct Section {
 
 impl<'a> Page<'a> {
     pub(super) fn new(command: &'a str, name: &'a str, answer: &'a Answer) -> Page<'a> {
-        Page { command, name, answer, lead: Vec::new(), sections: Vec::new(), charts: (0, Vec::new(), 0) }
+        Page {
+            command,
+            name,
+            answer,
+            lead: Vec::new(),
+            table: Markup::default(),
+            sections: Vec::new(),
+            charts: (0, Vec::new(), 0),
+        }
     }
 
     /// Adds a section, unless its content is empty.
@@ -118,6 +128,7 @@ impl<'a> Page<'a> {
                     p.badge { (label) }
                     p class={ "headline " (verdict.label()) } { (parts::prose(headline)) }
                 }
+                @if !self.table.0.is_empty() { div.ranked { (self.table) } }
                 div.why {
                     @if !reasons.is_empty() {
                         dl.reasons {

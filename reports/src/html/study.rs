@@ -4,25 +4,22 @@
 use maud::{Markup, html};
 use sim_core::digest::Digest;
 use sim_core::results::{Series, Verdict};
-use sim_core::study::{Comparison, StudyResults, Winner};
+use sim_core::study::{Comparison, StudyResults};
 
 use super::page::Page;
 use super::parts;
 use super::table::{Column, table};
 use crate::answer::Answer;
 use crate::format;
-use crate::plot::{PagePlot, misses_constraint, study_plots_for_page, verdicts_for_page};
-use crate::study_text::{
-    behind, difference, footer, group_label, headline, infeasible, label_within_group, leaders, p_value, percent,
-    placeholder_text, point_label, relative, runs, sentence, value,
-};
+use crate::plot::{PagePlot, misses_constraint, opening_for_page, study_plots_for_page};
+use crate::ranking::Ranking;
+use crate::study_text::{difference, footer, p_value, point_label, relative_text, runs, value};
 
 /// The maximum number of rows in a table. The CSV files have all of them.
 const ROWS_MAX: usize = 300;
-/// The maximum number of tied configurations listed in one table cell.
-const TIES_MAX: usize = 12;
-/// The maximum number of sentences about the best configurations.
-const SENTENCES_MAX: usize = 12;
+/// The most rows and metrics of the ranked table on the first screen.
+const RANKED_ROWS_MAX: usize = 12;
+const RANKED_METRICS_MAX: usize = 5;
 
 /// Renders the report of a study as an HTML document of less than 2 MB.
 ///
@@ -41,18 +38,18 @@ pub fn study_with_findings(
     verdict: Option<(&str, Verdict)>,
     findings: &[String],
 ) -> String {
+    let ranking = Ranking::new(results);
     let answer = match verdict {
         Some((text, verdict)) => Answer::of(verdict, text),
-        None => Answer::new(Verdict::Inconclusive, "Ranked, without a verdict", &headline(results)),
+        None => Answer::new(Verdict::Inconclusive, "Ranked, without a verdict", &ranking.headline()),
     };
-    study_with_answer((results, (results, &[])), variants, (file, command), ("sweep", &answer), findings)
+    study_with_answer((results, &ranking), variants, (file, command), ("sweep", &answer), findings)
 }
 
-/// Renders the report of the study that `subcommand` ran. `verdicts` has the verdict of each configuration of a sweep,
-/// and is empty for other studies. `costed` is `results` with any further metric of cost.
+/// Renders the report of the study that `subcommand` ran.
 #[doc(hidden)]
 pub fn study_with_answer(
-    (results, (costed, verdicts)): (&StudyResults, (&StudyResults, &[Option<Verdict>])),
+    (results, ranking): (&StudyResults, &Ranking),
     variants: Option<&Series>,
     (file, command): (&str, &str),
     (subcommand, answer): (&str, &Answer),
@@ -60,22 +57,28 @@ pub fn study_with_answer(
 ) -> String {
     let mut page = Page::new(subcommand, &results.study, answer);
     let mut plots = study_plots_for_page(results, variants);
-    page.lead = verdicts_for_page(costed, verdicts);
+    page.lead = opening_for_page(ranking);
+    // The ranked table has the verdicts too, so their grid opens only a sweep that has no other chart.
+    if (page.lead.len() > 1 || subcommand == "compare")
+        && let Some(grid) = page.lead.pop_if(|plot| plot.wide.name == "verdicts")
+    {
+        plots.push(grid);
+    }
     if page.lead.is_empty() && !plots.is_empty() {
         // The time series of a comparison show when and how a variant went wrong.
         let is_lead = |plot: &PagePlot| subcommand != "sweep" && plot.wide.name == "variants";
         page.lead.push(plots.remove(plots.iter().position(is_lead).unwrap_or(0)));
     }
-    let groups = results.winners.iter().filter(|_| results.winners.len() > 1).take(SENTENCES_MAX);
-    let groups = groups.map(|winner| format!("{}.", sentence(results, winner)));
-    let sentences = [headline(results)].into_iter().chain(findings.to_vec()).chain(groups);
+    page.table = shown(ranked(ranking).filter(|_| subcommand != "advise"));
+
+    let sentences = [ranking.headline()].into_iter().chain(findings.to_vec());
     let sentences = Vec::from_iter(sentences.chain([format!("{}.", footer(results))]));
     page.section("more", "Findings", html! { (parts::list(&sentences)) (parts::note(&results.description)) });
-    page.section("winners", "Best configurations", shown(winners(results)));
-    page.section("figures", "All configurations", shown(points(results)));
+    let constants = parts::note(&ranking.constants().unwrap_or_default());
+    page.section("figures", "All configurations", html! { (shown(points(ranking))) (constants) });
     page.charts(plots, 0);
-    page.folded("differences", "Differences", shown(differences(results)));
-    page.section("frontier", "Pareto frontier", shown(frontier(results)));
+    page.folded("differences", "Differences", shown(differences(&ranking.results)));
+    page.folded("frontier", "Pareto frontier", shown(frontier(&ranking.results)));
     let source =
         html! { (parts::command(command)) (parts::facts(&facts(results))) (parts::file("file", "Study file", file)) };
     page.section("again", "Reproduce", source);
@@ -89,47 +92,25 @@ fn shown(own: OptionalTable) -> Markup {
     own.map(|(caption, columns)| table(&caption, &columns)).unwrap_or_default()
 }
 
-/// Builds the table of winners. For each group of configurations, it shows the best (or those tied for best) and the
-/// lead over the runner-up.
-fn winners(results: &StudyResults) -> OptionalTable {
-    let all = &results.winners[..results.winners.len().min(ROWS_MAX)];
-    let metric = &results.metrics[all.first()?.metric];
-    let column = |cell_text: &dyn Fn(&Winner) -> Option<String>| {
-        all.iter().map(|winner| cell_text(winner).unwrap_or_else(|| format::MISSING.to_owned())).collect::<Vec<_>>()
-    };
-    let best = |winner: &Winner| {
-        let names: Vec<String> =
-            leaders(results, winner).into_iter().map(|at| label_within_group(results, winner, at)).collect();
-        Some(format!("{}{}", if names.len() > 1 { "tie: " } else { "" }, format::list(&names, TIES_MAX)))
-    };
-    let gap = |comparison: &Comparison| {
-        placeholder_text(results, comparison).map_or_else(|| behind(comparison, &metric.unit), str::to_owned)
-    };
-    let mut columns = vec![
-        Column::names(
-            "group",
-            column(&|winner| Some(group_label(results, &winner.shared)).filter(|at| !at.is_empty())),
-        ),
-        Column::long_text("best", column(&best)),
-        Column::numbers(&metric.label(), column(&|winner| Some(value(results, winner.best, winner.metric)))),
-        Column::text(
-            "next best",
-            column(&|winner| Some(label_within_group(results, winner, runner_up(results, winner)?.other))),
-        ),
-        Column::numbers("behind by", column(&|winner| runner_up(results, winner).map(gap))),
-        Column::numbers("p-value (Holm)", column(&|winner| runner_up(results, winner)?.p.map(p_value))),
-        Column::long_text("constraints", column(&|winner| infeasible(results, winner))),
-    ];
-    columns.retain(Column::has_content);
-    let ties = "A tie means that the difference is zero or not statistically significant";
-    Some((format!("Ranked by {}. {ties}.", format::prose_name(&metric.label())), columns))
-}
+/// Builds the table of the best configurations, with the metrics that tell them apart.
+fn ranked(ranking: &Ranking) -> OptionalTable {
+    let results = &ranking.results;
+    let (points, verdicts): (Vec<usize>, Vec<&str>) = ranking.rows().into_iter().take(RANKED_ROWS_MAX).unzip();
+    points.get(1)?;
 
-/// Returns the winner's comparison with the runner-up: the closest configuration that is not tied with it.
-fn runner_up<'a>(results: &StudyResults, winner: &'a Winner) -> Option<&'a Comparison> {
-    let leaders = leaders(results, winner);
-    let others = winner.comparisons.iter().filter(|comparison| !leaders.contains(&comparison.other));
-    others.min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
+    let mut columns = vec![
+        Column::names("configuration", points.iter().map(|point| point_label(results, *point)).collect()),
+        Column::verdicts("result", verdicts.into_iter().map(str::to_owned).collect()),
+    ];
+    for metric in ranking.columns().into_iter().take(RANKED_METRICS_MAX) {
+        let cells = points.iter().map(|point| ranking.cell(*point, metric));
+        columns.push(Column::numbers(&format::prose_name(&results.metrics[metric].label()), cells.collect()));
+    }
+    columns.retain(Column::has_content);
+
+    let all = results.points.len();
+    let caption = if all > points.len() { format!("The first {} of {all}", points.len()) } else { String::new() };
+    Some((caption, columns))
 }
 
 /// Builds the table of differences, with one row per comparison between two configurations.
@@ -145,17 +126,17 @@ fn differences(results: &StudyResults) -> OptionalTable {
         shown.iter().map(|comparison| cell_text(comparison)).collect::<Vec<_>>()
     };
     let missing = || format::MISSING.to_owned();
-    let share = |select: fn((f64, f64, f64)) -> f64| {
-        column(&|comparison| relative(results, comparison).map(select).map_or_else(missing, percent))
+    let share = |index: usize| {
+        column(&|comparison| relative_text(results, comparison).map_or_else(missing, |texts| texts[index].clone()))
     };
     let columns = vec![
         Column::names("configuration", column(&|comparison| point_label(results, comparison.other))),
         Column::text("baseline", column(&|comparison| point_label(results, comparison.baseline))),
         Column::text("metric", column(&|comparison| results.metrics[comparison.metric].label())),
         Column::numbers("difference", column(&|comparison| difference(results, comparison))),
-        Column::numbers("change", share(|(change, ..)| change)),
-        Column::numbers("lower bound", share(|(_, low, _)| low)),
-        Column::numbers("upper bound", share(|(.., high)| high)),
+        Column::numbers("change", share(0)),
+        Column::numbers("lower bound", share(1)),
+        Column::numbers("upper bound", share(2)),
         Column::numbers("p-value (Holm)", column(&|comparison| comparison.p.map_or_else(missing, p_value))),
         Column::text("result", column(&|comparison| comparison.verdict.as_str().to_owned())),
     ];
@@ -180,10 +161,11 @@ fn frontier(results: &StudyResults) -> OptionalTable {
     Some((caption, metric_columns(results, shown, &results.frontier_metrics)))
 }
 
-/// Builds the table of all metrics, with one row per configuration.
-fn points(results: &StudyResults) -> OptionalTable {
-    let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
-    let metrics: Vec<usize> = (0..results.metrics.len()).collect();
+/// Builds the table of all configurations, with all metrics that differ.
+fn points(ranking: &Ranking) -> OptionalTable {
+    let results = &ranking.results;
+    let shown = Vec::from_iter(ranking.rows().into_iter().map(|(point, _)| point).take(ROWS_MAX));
+    let metrics = ranking.columns();
     let mut columns = metric_columns(results, &shown, &metrics);
     let runs = shown.iter().map(|at| format::count(f64::from(results.points[*at].replications)));
     columns.push(Column::numbers("replications", runs.collect()));
@@ -252,8 +234,8 @@ mod tests {
         let page = study(&results, None, "Study(name: \"a < b\")", "gameday sweep x.ron");
         let order = [
             "class=\"headline",
-            "balancer=LeastConnections",
-            "id=\"winners\"",
+            "Choose LeastConnections",
+            "class=\"ranked\"",
             "id=\"figures\"",
             "id=\"charts\"",
             "gameday sweep x.ron",
@@ -274,23 +256,19 @@ mod tests {
     }
 
     #[test]
-    fn a_tie_has_no_winner_and_no_runner_up() {
-        let rows = rows(winners(&balancers()));
-        assert!(rows[1].starts_with("rate=100/s | tie: balancer=LeastConnections and balancer=Random | "), "{rows:?}");
-        assert!(rows[1].ends_with("| – | – | –"), "{rows:?}");
-        assert!(
-            rows[2].starts_with("rate=180/s | balancer=LeastConnections | 90.0 ± 1.8 ms | balancer=Random | "),
-            "{rows:?}"
-        );
+    fn each_group_is_ranked_best_first() {
+        let rows = rows(ranked(&Ranking::new(&balancers())));
+        assert_eq!(rows[1], "rate=100/s LeastConnections | 50.0 ± 1.0 ms");
+        assert_eq!(rows[3..], ["rate=180/s LeastConnections | 90.0 ± 1.8 ms", "rate=180/s Random | 150.0 ± 3.0 ms"]);
     }
 
     #[test]
     fn configurations_have_parameter_names_and_show_whether_they_meet_the_constraints() {
         let mut results = balancers();
         (results.winners[1].excluded, results.winners[1].comparisons) = (vec![2], vec![]);
-        let rows = rows(points(&results));
-        assert!(rows[3].starts_with("rate=180/s balancer=Random | fail | "), "{rows:?}");
-        assert!(rows[4].starts_with("rate=180/s balancer=LeastConnections | pass | "), "{rows:?}");
+        let rows = rows(points(&Ranking::new(&results)));
+        assert!(rows[4].starts_with("rate=180/s Random | fail | "), "{rows:?}");
+        assert!(rows[3].starts_with("rate=180/s LeastConnections | pass | "), "{rows:?}");
     }
 
     #[test]
@@ -300,8 +278,8 @@ mod tests {
         let failing = &mut results.points[2].estimates[0];
         (failing.mean, failing.samples) = (3_600_000.0, vec![3_600_000.0; 2]);
         let not_available = "| n/a (over 1% failed) |";
-        assert!(rows(winners(&results))[2].contains(not_available));
-        assert!(rows(points(&results))[3].contains(not_available));
+        assert!(rows(ranked(&Ranking::new(&results)))[4].ends_with("| n/a (over 1% failed)"));
+        assert!(rows(points(&Ranking::new(&results)))[4].contains(not_available));
         assert!(rows(differences(&results))[2].contains(&format!("{not_available} – | – | – |")));
     }
 

@@ -281,6 +281,8 @@ pub(crate) struct ScatterChart {
     pub(crate) marks: Vec<Mark>,
     /// Whether a line joins the highlighted points, which then form a Pareto frontier.
     pub(crate) joined: bool,
+    /// The place and the label of a horizontal line.
+    pub(crate) target: Option<(f64, String)>,
 }
 
 /// A quantity with its axis.
@@ -298,6 +300,8 @@ pub(crate) struct Mark {
     /// The value and the half-width of its confidence interval, on each axis.
     pub(crate) x: (f64, f64),
     pub(crate) y: (f64, f64),
+    /// The value that `y` stands for. It differs from `y` on an axis of nines.
+    pub(crate) y_value: f64,
     /// Whether the point gets a label and error bars.
     pub(crate) is_highlighted: bool,
     pub(crate) color: RGBColor,
@@ -505,7 +509,7 @@ impl ScatterChart {
     fn describe(&self) -> String {
         let describe = |mark: &Mark| {
             let x = format::quantity(mark.x.0, &self.x.unit);
-            let y = format::quantity(mark.y.0, &self.y.unit);
+            let y = format::quantity(mark.y_value, &self.y.unit);
             format!("{}: {x}, {y}.", mark.label)
         };
         let others = self.marks.iter().filter(|mark| !mark.is_highlighted).count();

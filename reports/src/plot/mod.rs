@@ -42,11 +42,13 @@ mod tests;
 
 pub(crate) use chart::{Caption, Chart};
 pub use png::png;
-use sim_core::results::{Results, Series, Verdict};
+use sim_core::results::{Results, Series};
 use sim_core::rng::hash_name;
 use sim_core::study::StudyResults;
 pub(crate) use study::misses_constraint;
 use style::{Canvas, PHONE, WIDE};
+
+use crate::ranking::Ranking;
 
 /// A chart, ready to be written to a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -134,16 +136,15 @@ pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plo
     drawn(&study::charts(results, variants), &WIDE)
 }
 
-/// Draws the grid of verdicts and the chart of cost against reliability, for a sweep whose configurations have these
-/// `verdicts`.
+/// Draws the charts that open a study: how its strategies behave, their cost against their reliability, and the verdicts.
 #[doc(hidden)]
-pub fn verdict_plots(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<Plot> {
-    drawn(&study::opening(results, verdicts), &WIDE)
+pub fn opening_plots(ranking: &Ranking) -> Vec<Plot> {
+    drawn(&study::opening(ranking), &WIDE)
 }
 
-/// Draws the charts of [`verdict_plots`] in the versions that a page embeds.
-pub(crate) fn verdicts_for_page(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<PagePlot> {
-    on_page(&study::opening(results, verdicts))
+/// Draws the charts of [`opening_plots`] in the versions that a page embeds.
+pub(crate) fn opening_for_page(ranking: &Ranking) -> Vec<PagePlot> {
+    on_page(&study::opening(ranking))
 }
 
 /// Draws the charts of a study in the versions that its HTML report embeds.

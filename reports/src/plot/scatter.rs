@@ -11,6 +11,10 @@ use super::titles_and_axes::{Header, paint_x_ticks, paint_y_grid, small};
 /// The radii in pixels of a highlighted point and of an ordinary one.
 const DOT: f64 = 5.0;
 const SMALL_DOT: f64 = 3.5;
+/// The most points that get a label.
+pub(super) const LABELS_MAX: usize = 24;
+/// A label that has no room moves sideways by this many pixels.
+const LABEL_STEP: f64 = 24.0;
 
 /// Renders a scatter plot as SVG.
 pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
@@ -36,11 +40,16 @@ pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
             paint_front(sheet, &highlighted, &spot);
         }
         highlighted.iter().for_each(|mark| paint_whiskers(sheet, mark, chart, area));
+
+        let mut taken = Vec::from_iter(paint_target(sheet, chart, area, canvas));
+        for (x, y) in chart.marks.iter().map(spot) {
+            taken.push(Area { left: x - DOT, right: x + DOT, top: y - DOT, bottom: y + DOT });
+        }
+        paint_labels(sheet, &highlighted[..highlighted.len().min(LABELS_MAX)], taken, &spot, area, canvas);
         for mark in &highlighted {
             let (x, y) = spot(mark);
             sheet.disc(x, y, DOT, mark.color);
         }
-        paint_labels(sheet, &highlighted, &others, &spot, area, canvas);
     })
 }
 
@@ -84,47 +93,76 @@ fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Ar
     sheet.line(&[spot(x, low), spot(x, high)], mark.color, 1.0);
 }
 
-/// Labels each highlighted point on the first side that has room: right, left, above or below. If no side has room, the
-/// point gets no label and is named only in the report's table.
+/// Draws the line of the target, and returns the place of its label.
+fn paint_target(sheet: &Sheet<'_>, chart: &ScatterChart, area: Area, canvas: &Canvas) -> Option<Area> {
+    let (value, label) = chart.target.as_ref()?;
+    let face = Font { color: BLUE, ..small(canvas) };
+    let y = area.y(&chart.y.axis, *value);
+
+    sheet.line(&[(area.left, y), (area.right, y)], BLUE, 1.5);
+    sheet.text(label, face, Anchor::Start, area.left + 4.0, y + 1.2 * face.size);
+    Some(Area { left: area.left, right: area.left + 8.0 + face.width(label), top: y, bottom: y + 1.5 * face.size })
+}
+
+/// Labels each of the `marks` at the nearest place that is not `taken`. A line leads to a label that is further away.
 fn paint_labels(
     sheet: &Sheet<'_>,
-    highlighted: &[&Mark],
-    others: &[&Mark],
+    marks: &[&Mark],
+    mut taken: Vec<Area>,
     spot: &dyn Fn(&Mark) -> (f64, f64),
     area: Area,
     canvas: &Canvas,
 ) {
     let face = Font { color: INK, ..small(canvas) };
-    let dot = |(x, y): (f64, f64)| Area { left: x - DOT, right: x + DOT, top: y - DOT, bottom: y + DOT };
-    let mut taken: Vec<Area> = highlighted.iter().chain(others).map(|mark| dot(spot(mark))).collect();
-    for mark in highlighted {
+    let height = 1.3 * face.size;
+    let bounds = Area { right: canvas.width - canvas.margin, top: area.top - height, ..area };
+
+    let mut placed = Vec::new();
+    for mark in marks {
         let (x, y) = spot(mark);
         let label = face.fitted_label(&mark.label, canvas.width * 0.45);
-        let width = face.width(&label);
-        let gap = DOT + 4.0;
-        let half = 0.62 * face.size;
-        let corners = [
-            (x + gap, y - half - 9.0),
-            (x + gap, y - half + 9.0),
-            (x + gap, y - half),
-            (x - gap - width, y - half - 9.0),
-            (x - gap - width, y - half + 9.0),
-            (x - width / 2.0, y - gap - 2.0 * half),
-            (x - width / 2.0, y + gap),
-        ];
-        let places = corners.map(|(left, top)| Area { left, top, right: left + width, bottom: top + 2.0 * half });
-        let free = |place: &&Area| {
-            place.left >= area.left
-                && place.right <= canvas.width - canvas.margin
-                && place.top >= area.top - 1.2 * face.size
-                && place.bottom <= area.bottom
-                && !taken.iter().any(|other| place.overlaps(other))
+        let mut places = places_around((x, y), (face.width(&label), height), bounds).into_iter();
+        let Some((distance, place)) = places.find(|(_, place)| !taken.iter().any(|other| place.overlaps(other))) else {
+            continue;
         };
-        if let Some(place) = places.iter().find(free).copied() {
-            // Paint a background behind the label, to keep it legible over error bars.
-            sheet.tint(place, PAPER, 0.8);
-            sheet.text(&label, face, Anchor::Start, place.left, place.bottom - 0.3 * face.size);
-            taken.push(place);
+
+        if distance > 0.0 {
+            sheet.line(&[(x, y), (x.clamp(place.left, place.right), place.top + height / 2.0)], AXIS, 1.0);
+        }
+        taken.push(place);
+        placed.push((label, place));
+    }
+
+    for (label, place) in placed {
+        // Paint a background behind the label, to keep it legible over lines.
+        sheet.tint(place, PAPER, 0.8);
+        sheet.text(&label, face, Anchor::Start, place.left, place.bottom - 0.3 * face.size);
+    }
+}
+
+/// The places within `bounds` for a label of this size, nearest to the point first, each with its distance.
+fn places_around((x, y): (f64, f64), (width, height): (f64, f64), bounds: Area) -> Vec<(f64, Area)> {
+    let rows = ((bounds.bottom - bounds.top) / height) as i32;
+    let columns = ((bounds.right - bounds.left) / LABEL_STEP) as i32;
+
+    let mut places = Vec::new();
+    for row in -rows..=rows {
+        for column in 0..columns {
+            let down = f64::from(row) * height;
+            let across = f64::from(column) * LABEL_STEP;
+            let top = y + down - height / 2.0;
+            for left in [x + 2.0 * DOT + across, x - 2.0 * DOT - across - width] {
+                places.push((down.abs() + across, Area { left, top, right: left + width, bottom: top + height }));
+            }
         }
     }
+
+    places.retain(|(_, place)| {
+        place.left >= bounds.left
+            && place.right <= bounds.right
+            && place.top >= bounds.top
+            && place.bottom <= bounds.bottom
+    });
+    places.order_by(|a, b| a.0.total_cmp(&b.0));
+    places
 }

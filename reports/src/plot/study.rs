@@ -7,6 +7,8 @@
 //! A value that includes the one-hour [placeholder] latency of failed requests is never plotted and never affects an
 //! axis. It is shown as "n/a" or as a gap.
 
+mod behaviour;
+mod cost;
 mod differences;
 mod grid;
 mod main_effects;
@@ -17,12 +19,13 @@ mod verdicts;
 
 use sim_core::metric_value::Metric;
 use sim_core::order::Order;
-use sim_core::results::{Series, Verdict};
+use sim_core::results::Series;
 use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
 use super::chart::{Caption, Chart, LineChart, XAxis};
 use super::chart_selection::run_overlay;
+use crate::ranking::Ranking;
 use crate::{failed_request_latency, format, study_text};
 
 /// The maximum number of charts in a report, which limits its length and file size.
@@ -36,17 +39,21 @@ const WIDE_SPAN: f64 = 8.0;
 /// If the minimum exceeds this fraction of the maximum, the axis starts near the minimum instead of at zero.
 const HIGH: f64 = 0.7;
 
-/// The charts that open a sweep whose configurations have these `verdicts`. There are none without verdicts.
-pub(crate) fn opening(results: &StudyResults, verdicts: &[Option<Verdict>]) -> Vec<Chart> {
-    let chooser = Chooser { results, verdicts };
-    chooser.verdict_grid().into_iter().chain(chooser.cost_and_reliability()).collect()
+/// The charts that open a study.
+pub(crate) fn opening(ranking: &Ranking) -> Vec<Chart> {
+    let chooser = Chooser { results: &ranking.results };
+
+    let mut charts = chooser.behaviour(ranking);
+    charts.extend(chooser.cost_and_reliability(ranking));
+    charts.extend(chooser.verdict_grid(ranking));
+    charts
 }
 
 /// The charts of `results`, the most important first.
 pub(crate) fn charts(results: &StudyResults, variants: Option<&Series>) -> Vec<Chart> {
-    let chooser = Chooser { results, verdicts: &[] };
+    let chooser = Chooser { results: &study_text::with_short_names(results) };
     let metrics = chooser.metrics();
-    let overlay = variants.and_then(|series| chooser.overlay(series));
+    let overlay = variants.and_then(|series| chooser.overlay(series, results));
     let Some(&deciding) = metrics.first() else { return overlay.into_iter().collect() };
     let mut charts: Vec<Chart> = chooser.responses(deciding);
     charts.extend(chooser.heat(deciding));
@@ -81,7 +88,6 @@ pub(crate) fn misses_constraint(results: &StudyResults, point: usize) -> bool {
 
 struct Chooser<'a> {
     results: &'a StudyResults,
-    verdicts: &'a [Option<Verdict>],
 }
 
 impl Chooser<'_> {
@@ -99,11 +105,12 @@ impl Chooser<'_> {
         metrics
     }
 
-    /// Builds a chart of throughput, failures and latency over time, with one line per configuration.
-    fn overlay(&self, series: &Series) -> Option<Chart> {
+    /// Builds a chart of throughput, failures and latency over time, with one line per configuration. The `series`
+    /// has the labels of the `original` results.
+    fn overlay(&self, series: &Series, original: &StudyResults) -> Option<Chart> {
         let mut series = series.clone();
         for group in &mut series.groups {
-            if let Some(point) = self.results.points.iter().position(|point| point.label == group.subject) {
+            if let Some(point) = original.points.iter().position(|point| point.label == group.subject) {
                 group.subject = study_text::point_label(self.results, point);
             }
         }

@@ -2,6 +2,7 @@
 
 use plotters::style::RGBColor;
 use resvg::usvg::{Group, Node};
+use sim_core::results::Verdict;
 use sim_core::results::{self, Column, Results, Series, Table};
 use sim_core::study::StudyResults;
 
@@ -182,8 +183,10 @@ fn text_is_never_clipped_or_overlapping() {
     }
     for results in studies() {
         let verdict = |at: usize| Some([Verdict::Pass, Verdict::Fail, Verdict::Inconclusive][at % 3]);
-        let opening = verdicts_for_page(&results, &Vec::from_iter((0..results.points.len()).map(verdict)));
-        assert_eq!(opening[0].wide.name, "verdicts");
+        let mut ranking = Ranking::new(&results);
+        ranking.verdicts = (0..results.points.len()).map(verdict).collect();
+        let opening = opening_for_page(&ranking);
+        assert_eq!(opening.last().unwrap().wide.name, "verdicts");
         for PagePlot { wide, phone, .. } in opening.into_iter().chain(study_plots_for_page(&results, None)) {
             [wide, phone].iter().for_each(assert_legible);
         }

@@ -1,18 +1,18 @@
-//! Formats a sweep or comparison for a terminal: the best configurations, all metrics, differences and the frontier.
+//! Formats a sweep or comparison for a terminal: the choice, the ranked table, differences and the frontier.
 
 use std::collections::BTreeSet;
 
-use sim_core::order::Order;
-use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
+use sim_core::study::{Comparison, StudyResults, Verdict};
 
 use super::table::{Column, Table};
 use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, wrapped};
 use crate::format;
+use crate::ranking::Ranking;
 use crate::study_text::{self as text, Constraint};
 
 /// The maximum number of rows in a table. The CSV files have all rows.
 const ROWS_MAX: usize = 40;
-/// The maximum number of configurations tied for best that are listed with their constrained metrics.
+/// The maximum number of sentences about configurations that only just meet a constraint.
 const LEADERS_MAX: usize = 8;
 
 /// The summary of a study in at most `width` columns (at least 40), with ANSI colours if `color` is set.
@@ -27,64 +27,46 @@ pub fn study(results: &StudyResults, width: usize, color: bool) -> String {
 ///
 /// If a constraint's metric is not an index of [`StudyResults::metrics`].
 pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint], width: usize, color: bool) -> String {
+    let mut ranking = Ranking::new(results);
+    ranking.constraints = constraints.to_vec();
+    ranked_study(&ranking, true, width, color)
+}
+
+/// The headline and the ranked table of a study. With `has_details`, its differences and its Pareto frontier follow.
+#[doc(hidden)]
+pub fn ranked_study(ranking: &Ranking, has_details: bool, width: usize, color: bool) -> String {
+    let results = &ranking.results;
     let width = width.max(WIDTH_MIN);
     let pen = Pen { color };
+
     let mut opening = vec![pen.paint(BOLD, &cut(&results.study, width))];
     opening.extend(wrapped(&results.description, width));
-    let mut ranking: Vec<String> =
-        results.winners.iter().flat_map(|winner| best(results, winner, constraints, width)).collect();
-    if !results.unmet.is_empty() {
-        ranking.extend(wrapped(&text::headline(results), width));
+    let mut answer = wrapped(&ranking.headline(), width);
+    answer.extend(near_limits(ranking).iter().take(LEADERS_MAX).flat_map(|sentence| indented(sentence, GAP, width)));
+
+    let mut parts = vec![opening, answer, ranked_table(ranking, width, pen)];
+    if has_details {
+        parts.extend([differences(results, width, pen), frontier(results, width, pen)]);
     }
     let closing = wrapped(&format!("{}.", text::footer(results)), width);
-    joined(vec![
-        opening,
-        ranking,
-        points(results, constraints, width, pen),
-        differences(results, width, pen),
-        frontier(results, width, pen),
-        closing.iter().map(|line| pen.paint(DIM, line)).collect(),
-    ])
+    parts.push(closing.iter().map(|line| pen.paint(DIM, line)).collect());
+    joined(parts)
 }
 
-/// Describes the best configurations of a group. If there are constraints, the configurations that meet them with their
-/// whole confidence interval are listed first.
-fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], width: usize) -> Vec<String> {
-    let mut lines = wrapped(&format!("{}.", text::sentence(results, winner)), width);
-    if constraints.is_empty() {
-        return lines;
+/// A sentence for each of the best configurations whose confidence interval includes the limit of a constraint.
+fn near_limits(ranking: &Ranking) -> Vec<String> {
+    let results = &ranking.results;
+    let mut sentences = Vec::new();
+    for point in results.winners.iter().flat_map(|winner| text::leaders(results, winner)) {
+        let name = text::point_label(results, point);
+        for constraint in ranking.near_limits(point) {
+            sentences.push(format!("{name} meets {}, but its interval includes that limit.", constraint.text));
+        }
     }
-    let is_marginal = |point: usize, constraint: &Constraint| {
-        let estimate = &results.points[point].estimates[constraint.metric];
-        estimate.half_width.is_some_and(|half| (estimate.mean - constraint.limit).abs() < half)
-    };
-    let mut leaders = text::leaders(results, winner);
-    leaders.order_by_key(|point| constraints.iter().any(|constraint| is_marginal(*point, constraint)));
-    for point in leaders.into_iter().take(LEADERS_MAX) {
-        let describe = |constraint: &Constraint| {
-            let limit = format::plain(constraint.limit);
-            let limit = match results.metrics[constraint.metric].unit.as_str() {
-                "%" => format!("{limit}%"),
-                unit => format::quantity(constraint.limit, unit),
-            };
-            let flag =
-                if is_marginal(point, constraint) { format!(" (interval includes {limit})") } else { String::new() };
-            format!("meets {} with {}{flag}", constraint.text, text::value(results, point, constraint.metric))
-        };
-        let values: Vec<String> = constraints.iter().map(describe).collect();
-        lines.extend(indented(
-            &format!("{} {}", text::label_within_group(results, winner, point), values.join("; ")),
-            GAP,
-            width,
-        ));
-    }
-    lines
+    sentences
 }
 
-/// Formats a table with one row per configuration in `points`. It has one column per parameter, followed by `columns`.
-///
-/// If the parameter columns would take more than half the width, their values are joined into a list and their names go
-/// above the table. `colors` holds each row's optional ANSI colour code.
+/// Formats a table with one row per configuration in `points`. `colors` holds each row's optional ANSI colour code.
 fn table(
     results: &StudyResults,
     points: &[usize],
@@ -93,31 +75,20 @@ fn table(
     width: usize,
     pen: Pen,
 ) -> Vec<String> {
-    let parameters: Vec<&str> = results.factors.iter().map(|factor| factor.name.as_str()).collect();
-    let values = |point: &usize| -> Vec<&str> {
-        let levels = results.factors.iter().zip(&results.points[*point].levels);
-        levels.map(|(factor, level)| factor.levels[*level].label.as_str()).collect()
-    };
-    let rows: Vec<Vec<&str>> = std::iter::once(parameters.clone()).chain(points.iter().map(values)).collect();
-    let widest =
-        |at: usize| rows.iter().filter_map(|row| row.get(at)).map(|cell| display_width(cell)).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..parameters.len()).map(widest).collect();
-    let aligned = |row: &Vec<&str>| {
-        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join("  ")
-    };
-    let name_max = (width / 2).max(NAME_MAX.min(width - WIDTH_MIN / 2));
     let mut lines = Vec::new();
-    let mut labels: Vec<String> = rows.iter().map(aligned).collect();
-    if parameters.is_empty() || display_width(&labels[0]) > name_max {
-        let own = points.iter().map(|point| results.points[*point].label.clone());
-        labels = std::iter::once("configuration".to_owned()).chain(own).collect();
-        if !parameters.is_empty() {
-            lines = wrapped(&format!("Parameters: {}", parameters.join(", ")), width);
+    let name_max = (width / 2).max(NAME_MAX.min(width - WIDTH_MIN / 2));
+    let mut labels = Vec::from_iter(points.iter().map(|point| text::point_label(results, *point)));
+    if results.factors.len() > 1 && labels.iter().any(|label| display_width(label) > name_max) {
+        let parameters = Vec::from_iter(results.factors.iter().map(|factor| factor.name.as_str()));
+        lines = wrapped(&format!("Parameters: {}", parameters.join(", ")), width);
+        for (label, point) in labels.iter_mut().zip(points) {
+            let levels = results.factors.iter().zip(&results.points[*point].levels);
+            *label = Vec::from_iter(levels.map(|(factor, level)| factor.levels[*level].label.as_str())).join(", ");
         }
     }
-    let names: Vec<&str> = labels[1..].iter().map(String::as_str).collect();
-    let Some(table) = Table::fit_names(&labels[0], &names, name_max, [columns], width) else { return Vec::new() };
+
+    let names = Vec::from_iter(labels.iter().map(String::as_str));
+    let Some(table) = Table::fit_names("configuration", &names, name_max, [columns], width) else { return Vec::new() };
     lines.push(pen.paint(BOLD, &table.head()));
     lines.extend((0..names.len()).map(|at| match colors.get(at).copied().flatten() {
         Some(code) => pen.paint(code, &table.row(at)),
@@ -129,24 +100,21 @@ fn table(
 /// Builds a table column with a metric's value for each configuration in `points`.
 fn column(results: &StudyResults, points: &[usize], metric: usize, importance: u8) -> Column {
     let cells = points.iter().map(|point| text::value(results, *point, metric)).collect();
-    let label = results.metrics[metric].label();
-    let is_parameter = results.factors.iter().any(|factor| factor.name == label);
-    let heading = if is_parameter { format!("{label} (metric)") } else { label };
-    Column::new(&heading, importance, cells)
+    Column::new(&results.metrics[metric].label(), importance, cells)
 }
 
-/// Formats the table of all metrics for all configurations. The optimised and constrained metrics come first, and a
-/// narrow terminal drops them last.
-fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen: Pen) -> Vec<String> {
-    let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
-    let metrics = results.metrics.len();
-    let goals = results.winners.iter().map(|winner| winner.metric);
-    let constrained = constraints.iter().map(|constraint| constraint.metric);
-    let mut seen = BTreeSet::new();
-    let ordered = goals.chain(constrained).chain(0..metrics).filter(|metric| seen.insert(*metric));
-    let importance = |at: usize| metrics.min(255).saturating_sub(at) as u8;
-    let mut columns: Vec<Column> =
-        ordered.enumerate().map(|(at, metric)| column(results, &shown, metric, importance(at))).collect();
+/// Formats the configurations, best first. A narrow terminal drops the last metrics.
+fn ranked_table(ranking: &Ranking, width: usize, pen: Pen) -> Vec<String> {
+    let results = &ranking.results;
+    let (shown, verdicts): (Vec<usize>, Vec<&str>) = ranking.rows().into_iter().take(ROWS_MAX).unzip();
+
+    let mut columns =
+        vec![Column::new("result", u8::MAX, verdicts.into_iter().map(str::to_owned).collect()).left_aligned()];
+    columns.retain(Column::has_values);
+    for (metric, importance) in ranking.columns().into_iter().zip((2..u8::MAX).rev()) {
+        let cells = shown.iter().map(|point| ranking.cell(*point, metric)).collect();
+        columns.push(Column::new(&results.metrics[metric].label(), importance, cells));
+    }
     if results.points.iter().any(|point| point.replications != results.points[0].replications) {
         let cells = shown.iter().map(|point| results.points[*point].replications.to_string()).collect();
         columns.push(Column::new("replications", 1, cells));
@@ -155,6 +123,7 @@ fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen:
     if !lines.is_empty() && results.points.len() > shown.len() {
         lines.push(pen.paint(DIM, &format!("… and {} more", results.points.len() - shown.len())));
     }
+    lines.extend(ranking.constants().iter().flat_map(|sentence| wrapped(sentence, width)));
     lines
 }
 
@@ -169,14 +138,13 @@ fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
         let cells = all.iter().map(|comparison| cell(comparison).unwrap_or_else(|| format::MISSING.to_owned()));
         Column::new(heading, importance, cells.collect())
     };
-    let interval = |(_, low, high): (f64, f64, f64)| format!("{} to {}", text::percent(low), text::percent(high));
     let columns = vec![
         column("metric", 6, &|comparison| Some(results.metrics[comparison.metric].label())).left_aligned(),
         column("difference", 3, &|comparison| Some(text::difference(results, comparison))),
-        column("relative", 4, &|comparison| {
-            text::relative(results, comparison).map(|(share, ..)| text::percent(share))
+        column("relative", 4, &|comparison| text::relative_text(results, comparison).map(|[change, ..]| change)),
+        column("95% interval", 2, &|comparison| {
+            text::relative_text(results, comparison).map(|[_, low, high]| format!("{low} to {high}"))
         }),
-        column("95% interval", 2, &|comparison| text::relative(results, comparison).map(interval)),
         column("p (Holm)", 1, &|comparison| comparison.p.map(text::p_value)),
         column("verdict", 5, &|comparison| Some(comparison.verdict.as_str().to_owned())),
     ];
@@ -231,16 +199,15 @@ mod tests {
         Two balancers
         Does it matter?
 
-        At rate=100/s, no significant difference between balancer=LeastConnections and balancer=Random (best
-        p99 latency 50.0 ± 1.0 ms).
-        At rate=180/s, the best is balancer=LeastConnections with p99 latency 90.0 ± 1.8 ms; next is
-        balancer=Random, 60.0 ± 1.0 ms behind.
+        Choose LeastConnections: no other is significantly better in p99 latency at rate=100/s and
+        rate=180/s. At rate=180/s, against Random, LeastConnections lowers the p99 latency from 150 ms to
+        90.0 ms.
 
-        rate   balancer             latency.p99
-        100/s  Random             51.0 ± 1.0 ms
-        100/s  LeastConnections   50.0 ± 1.0 ms
-        180/s  Random            150.0 ± 3.0 ms
-        180/s  LeastConnections   90.0 ± 1.8 ms
+        configuration                   latency.p99
+        rate=100/s LeastConnections   50.0 ± 1.0 ms
+        rate=100/s Random             51.0 ± 1.0 ms
+        rate=180/s LeastConnections   90.0 ± 1.8 ms
+        rate=180/s Random            150.0 ± 3.0 ms
 
         Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). Paired runs on identical
         traffic (12x variance reduction). ± is the half-width of the 95% confidence interval.
@@ -256,7 +223,7 @@ mod tests {
         let mut results = balancers();
         results.comparisons.remove(0);
         let plain = study(&results, 100, false);
-        assert!(plain.contains("Compared with rate=180/s balancer=Random"), "{plain}");
+        assert!(plain.contains("Compared with rate=180/s Random"), "{plain}");
         let mut colored = study(&results, 100, true);
         for code in ["\u{1b}[0m", "\u{1b}[1m", "\u{1b}[2m", "\u{1b}[31m", "\u{1b}[32m"] {
             colored = colored.replace(code, "");
@@ -271,16 +238,15 @@ mod tests {
         Two balancers
         Does it matter?
 
-        The best are web=3 orders=8 and web=4 orders=7, tied at node-hours 0.367 h; 1 of 4 configurations
-        misses a constraint or a check.
-          web=4 orders=7 meets good_share > 99% with 99.490 ± 0.060%
-          web=3 orders=8 meets good_share > 99% with 99.35 ± 0.38% (interval includes 99%)
+        Choose web=4 orders=7: no other is significantly better in node-hours, and it passes more clearly
+        than web=3 orders=8. Against web=3 orders=8, it raises the good request rate from 99.35% to 99.49%.
+          web=3 orders=8 meets good_share > 99%, but its interval includes that limit.
 
-        web  orders  node_hours       good_share
-        3    7          0.333 h    98.10 ± 0.50%
-        3    8          0.367 h    99.35 ± 0.38%
-        4    7          0.367 h  99.490 ± 0.060%
-        4    8          0.400 h  99.800 ± 0.050%
+        configuration   result    node_hours       good_share
+        web=4 orders=7  –            0.367 h  99.490 ± 0.060%
+        web=3 orders=8  –            0.367 h    99.35 ± 0.38%
+        web=4 orders=8  –            0.400 h  99.800 ± 0.050%
+        web=3 orders=7  excluded     0.333 h    98.10 ± 0.50%
 
         Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). ± is the half-width of
         the 95% confidence interval.
@@ -293,17 +259,17 @@ mod tests {
         Two balancers
         Does it matter?
 
-        The best is base with p99 latency including failures 5.22 ± 0.14 ms; next is pr, n/a (over 1%
-        failed), error rate from 0% to 1.70%.
+        Choose base: it is the best in p99 latency including failures. Against pr, it raises the success
+        rate from 98.30% to 100%.
 
         configuration       latency_all.p99       ok_share
         base                 5.22 ± 0.14 ms           100%
         pr             n/a (over 1% failed)  98.30 ± 0.10%
 
         Compared with base
-        configuration  metric                     difference  relative    95% interval  p (Holm)  verdict
-        pr             latency_all.p99  n/a (over 1% failed)         –               –    0.0010    worse
-        pr             ok_share                     −1.70 pp     −1.7%  −1.7% to −1.7%    0.0010    worse
+        configuration  metric                     difference  relative  95% interval  p (Holm)  verdict
+        pr             latency_all.p99  n/a (over 1% failed)         –             –    0.0010    worse
+        pr             ok_share                     −1.70 pp         –             –    0.0010    worse
         pr: error rate from 0% to 1.70%
 
         Seed 1, 2 configurations, 4 replications in total, warm-up 10 s (detected). ± is the half-width of

@@ -13,7 +13,7 @@ pub(super) fn addition(recommendation: &Recommendation, args: &AdviseArgs) -> Ad
     let parts = [text::shortcomings, text::diagnosis, text::achievements, text::method];
     Addition {
         verdicts: Vec::new(),
-        charted: Vec::new(),
+        ranking: reports::ranking::Ranking::new(&recommendation.advice.results),
         overlaid: [0].into_iter().chain(recommendation.advice.cures.first().map(|best| best.point)).collect(),
         json: serde_json::json!({}),
         answer: ("advise", answer(recommendation, args)),

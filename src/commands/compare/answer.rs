@@ -2,8 +2,9 @@
 
 use gameday_experiments::study::gate::Change;
 use reports::answer::Answer;
+use reports::ranking::Ranking;
 use sim_core::results::Verdict;
-use sim_core::study::{self, StudyResults};
+use sim_core::study;
 
 use super::gate::Gate;
 
@@ -11,13 +12,14 @@ use super::gate::Gate;
 const FINDINGS_MAX: usize = 2;
 
 /// Answers for a comparison with this `verdict`. `worse` describes the metrics that count against it.
-pub(super) fn answer(results: &StudyResults, gate: &Gate, (verdict, worse): (Verdict, &[String])) -> Answer {
+pub(super) fn answer(ranking: &Ranking, gate: &Gate, (verdict, worse): (Verdict, &[String])) -> Answer {
     let [regressions, doubts] = [Change::Regression, Change::Inconclusive].map(|change| gate.with(change));
     let worse_metrics = Vec::from_iter(worse.iter().map(String::as_str));
     let is_shared = gate.fails_already && verdict == Verdict::Inconclusive;
     let order = if is_shared { [regressions, doubts, worse_metrics] } else { [regressions, worse_metrics, doubts] };
     let mut findings = order.into_iter().flatten();
-    let ranking = reports::study_headline(results);
+    let results = &ranking.results;
+    let ranking = ranking.headline();
     let headline = findings.next().map_or(ranking.clone(), |first| match first.strip_prefix("in ") {
         Some(rest) => format!("In {rest}."),
         None => format!("{first}."),

@@ -7,7 +7,7 @@ use super::{columns, wrapped};
 /// Commands for a newcomer, and what each shows.
 const FIRST_STEPS: [(&str, &str); 5] = [
     ("gameday run black-friday --open", "See whether an autoscaler keeps up with a surge."),
-    ("gameday run zone-outage --open", "See what the loss of a zone does."),
+    ("gameday sweep autoscalers", "Compare six autoscalers on the same traffic."),
     ("gameday play retry-storm", "Inject faults by hand, in the browser."),
     ("gameday audit .", "Find the weak points of the system that a repository deploys."),
     ("gameday new --out shop.ron", "Start a scenario of your own."),
@@ -90,6 +90,7 @@ pub(super) fn overview([files, library, outages]: [&Described; 3], is_verbose: b
             "Built-in scenarios (gameday run NAME, or copy one with gameday new NAME --out FILE)",
             groups(TOPICS.map(topic).into()),
         ),
+        ("Built-in studies (gameday sweep NAME)", described(&scenarios::built_in_studies())),
         ("Published outages (gameday run NAME --task tests your fix)", described(outages)),
         ("Building blocks of a scenario", groups(families.collect())),
     ];

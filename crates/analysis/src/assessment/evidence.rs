@@ -23,6 +23,7 @@ use super::pile_up::PileUp;
 use super::random_events;
 use super::random_faults::{self, FaultDraws};
 use super::unknown_ranges::{HEADLINE, RangeEvidence};
+use crate::behaviour::Behaviour;
 use crate::metrics::check_samples::{self, CheckSample};
 use crate::metrics::harm::SUBJECT_KIND;
 use crate::metrics::{self, Replication};
@@ -48,6 +49,9 @@ pub struct Evidence {
     /// A hash of what the scenario demands of the system: its traffic, faults and checks. Two configurations are
     /// alternatives only if it is the same.
     pub demands: u64,
+    /// How the strategies behaved. Only a study records it, and it does not affect the verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub behaviour: Option<Behaviour>,
     pub(super) checks: Vec<CheckSample>,
     /// Whether nothing disturbs the system, so that its only incidents are random busy periods.
     pub(super) is_steady: bool,
@@ -167,6 +171,7 @@ impl Evidence {
             is_steady: endings.is_steady() && incidents.iter().all(|incident| incident.harm() == Harm::Requests),
             random_faults: random_faults::measure(layout, replication),
             replications_needed: random_events::replications_needed(layout, inputs, replication, values),
+            behaviour: None,
             headline: HEADLINE.map(|name| {
                 let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
                 found.map(|own| own.value).filter(|value| value.is_finite())

@@ -105,7 +105,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
 
 /// The groups that each have a winner. These are the plan's groups, except that a grid of sizes and loads has one group
 /// per load, because nobody can choose the lightest load.
-fn ranked_groups(plan: &Plan, samples: &[Vec<Sample>]) -> Vec<Vec<usize>> {
+pub(super) fn ranked_groups(plan: &Plan, samples: &[Vec<Sample>]) -> Vec<Vec<usize>> {
     let mut by_load = IndexMap::<_, Vec<usize>>::new();
     for point in plan.groups.iter().flatten() {
         by_load.entry(demands(&samples[*point])).or_default().push(*point);
@@ -283,7 +283,7 @@ fn point(plan: &Plan, levels: &[BTreeMap<&str, usize>], index: usize, samples: &
     }
 }
 
-fn estimate(samples: Vec<f64>, unit: &str) -> Estimate {
+pub(super) fn estimate(samples: Vec<f64>, unit: &str) -> Estimate {
     let values: Vec<f64> = samples.iter().copied().filter(|value| !value.is_nan()).collect();
     let mean = if values.is_empty() { f64::NAN } else { values.iter().sum::<f64>() / values.len() as f64 };
     Estimate {
@@ -367,7 +367,10 @@ impl Comparator<'_> {
         };
         let shares: Vec<usize> = [metric::GOOD_SHARE, metric::OK_SHARE].into_iter().filter_map(of_run).collect();
         let first = *shares.first()?;
-        let slowest = of_run(metric::LATENCY_ALL_P99);
+        // If over 1% of the requests fail in every configuration, they all have the same p99.
+        let all_fail =
+            of_run(metric::OK_SHARE).is_some_and(|ok| self.points.iter().all(|point| point.estimates[ok].mean < 99.0));
+        let slowest = of_run(if all_fail { metric::LATENCY_ALL_P50 } else { metric::LATENCY_ALL_P99 });
         let mut deciding = shares.iter().copied().find(|share| differs(*share));
         // A tie in latency must not hide a small but significant difference in the bad requests.
         if deciding.is_none() && !slowest.is_some_and(is_significant) {

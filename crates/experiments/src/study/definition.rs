@@ -94,9 +94,7 @@ impl Request {
     /// The errors in the study file, with their locations. The scenario is not validated here.
     pub fn read(path: &str) -> Result<Request, Diagnostics> {
         let source = built_in::read(path)?;
-        let is_study = source.text().contains("Study")
-            && Outline::parse(source.text()).is_ok_and(|outline| outline.name() == "Study");
-        if !is_study {
+        if !is_study(&source) {
             return Ok(Request::of_scenario(path));
         }
         let mut study: Request = text::deserialize(&source)?;
@@ -119,10 +117,12 @@ impl Request {
         varied_parameters::name(&mut study.factors);
         let beside = gameday_analysis::folder_of(path).join(&study.scenario);
         let scenario = match built_in::text(&study.scenario) {
-            // Prefer a file in the study's folder to the built-in scenario of the same name.
+            // Prefer a scenario in the study's folder to the built-in scenario of the same name.
             Some(_) => [beside.clone(), beside.with_extension("ron")]
                 .into_iter()
-                .find(|copy| copy.is_file() && copy != Path::new(path))
+                .find(|copy| {
+                    copy.is_file() && !built_in::read(&copy.to_string_lossy()).is_ok_and(|source| is_study(&source))
+                })
                 .unwrap_or_else(|| study.scenario.clone().into()),
             None => beside,
         };
@@ -183,6 +183,10 @@ impl Request {
         outline.span(&problem.path)?;
         Some(Diagnostic::locate(problem, source, Some(&outline)))
     }
+}
+
+fn is_study(source: &Source) -> bool {
+    source.text().contains("Study") && Outline::parse(source.text()).is_ok_and(|outline| outline.name() == "Study")
 }
 
 /// By default, a difference between configurations counts as meaningful only if it is at least this fraction.

@@ -254,7 +254,8 @@ impl Work<'_> {
     }
 
     fn simulate(&self, loaded: &Loaded, replication: u32) -> Option<RunRecord> {
-        let mut record = record::simulate(loaded, replication, None, self.progress, self.stop)?;
+        let mut record =
+            record::simulate_in_study(loaded, replication, self.plan.points.len(), self.progress, self.stop)?;
         if self.plan.counts_replicas() {
             record.cell.add_fixed_replicas(&loaded.scenario);
         }

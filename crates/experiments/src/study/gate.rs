@@ -126,7 +126,7 @@ impl Observed {
         let replications = Vec::from_iter(0..replications.min(REPLICATIONS_MAX));
         progress.planned(replications.len());
         let all = gather(&replications, |&replication| {
-            let simulate = || record::simulate(&judged, replication, None, progress, stop);
+            let simulate = || record::simulate_in_study(&judged, replication, 1, progress, stop);
             once((store, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
         })?;
         let record = |claim| if let ClaimResult::Done(record) = claim { Some(record) } else { None };

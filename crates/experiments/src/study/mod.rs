@@ -16,6 +16,7 @@ mod advise;
 mod analyse;
 mod configurations;
 mod constraint;
+mod contrast;
 mod definition;
 mod execute;
 mod experimental_design;
@@ -26,7 +27,6 @@ mod objectives;
 mod plan;
 mod prepare;
 mod quantity;
-mod replica_counts;
 mod sobol;
 mod stored_mean_comparison;
 mod study_assessment;
@@ -41,6 +41,8 @@ pub use advise::{
 };
 pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use configurations::Configurations;
+#[doc(hidden)]
+pub use contrast::Contrast;
 pub use definition::{MARGIN, Request, Variant};
 pub use execute::{Finished, Sample, Share, Work};
 pub use file_options::{Design, Precision, Replications, WarmUp};
@@ -49,8 +51,6 @@ pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::Study;
-#[doc(hidden)]
-pub use replica_counts::with_replicas;
 pub use stored_mean_comparison::Summary;
 #[doc(hidden)]
 pub use study_assessment::{Answer, StudyAssessment};

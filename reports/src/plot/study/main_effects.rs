@@ -124,6 +124,7 @@ impl Chooser<'_> {
             let estimate = &point.estimates[metric];
             Mark {
                 label: setting(by, point.levels[factor]),
+                y_value: point.estimates[metric].mean,
                 x: (by.levels[point.levels[factor]].magnitude.unwrap_or(f64::NAN), 0.0),
                 y: (estimate.mean, estimate.half_width.unwrap_or(0.0)),
                 is_highlighted: best.contains(&at),
@@ -152,6 +153,7 @@ impl Chooser<'_> {
                 x: Measure { label: by.name.clone(), unit: String::new(), axis: parameter_axis(from, to) },
                 y: Measure { label: with_unit(definition), unit: definition.unit.clone(), axis: y },
                 marks,
+                target: None,
                 joined: false,
             })
             .keyed(key),

@@ -31,6 +31,7 @@ impl Chooser<'_> {
                 label: study_text::point_label(results, at),
                 x: coordinate(x),
                 y: coordinate(y),
+                y_value: point.estimates[y].mean,
                 is_highlighted: results.frontier.contains(&at),
                 color: if results.frontier.contains(&at) { BLUE } else { AXIS },
             }
@@ -68,6 +69,7 @@ impl Chooser<'_> {
                 caption: self.caption(&format!("frontier-{x}-{y}"), title, &[&blue, &omitted]),
                 x: horizontal,
                 y: vertical,
+                target: None,
                 joined: over.len() == 2,
                 marks,
             })

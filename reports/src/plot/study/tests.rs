@@ -13,7 +13,7 @@ const HOUR_MS: f64 = 3_600_000.0;
 /// Builds the heat map of the first metric. For [`balancers`], its rows are Random and LeastConnections, and its
 /// columns are 100/s and 180/s.
 fn heat(results: &StudyResults) -> HeatChart {
-    match (Chooser { results, verdicts: &[] }).heat(0) {
+    match (Chooser { results }).heat(0) {
         Some(Chart::Heat(chart)) => chart,
         other => panic!("no heat map: {other:?}"),
     }
@@ -45,7 +45,7 @@ fn pareto_chart_axes_include_both_ends_of_the_error_bars() {
     for estimate in results.points.iter_mut().flat_map(|point| &mut point.estimates) {
         (estimate.mean, estimate.half_width) = (90.0, Some(5.0));
     }
-    let charts = (Chooser { results: &results, verdicts: &[] }).frontiers();
+    let charts = (Chooser { results: &results }).frontiers();
     let [Chart::Scatter(chart)] = &charts[..] else { panic!("no frontier: {charts:?}") };
     for axis in [&chart.x.axis, &chart.y.axis] {
         assert!(axis.from <= 85.0 && axis.to >= 95.0, "{axis:?}");

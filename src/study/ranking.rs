@@ -1,0 +1,47 @@
+//! Gathers what the first screen of a study shows: its verdicts, and the strategies in which its configurations differ.
+
+use gameday_analysis::assessment::Assessment;
+use gameday_experiments::study::{Contrast, Plan, StudyAssessment};
+use reports::Constraint;
+use reports::ranking::Ranking;
+use sim_core::results::Verdict;
+use sim_core::study::StudyResults;
+
+/// Ranks the `results` of `plan`. A search has no `contrast`, because it does not keep its samples.
+pub(crate) fn rank(
+    plan: &Plan,
+    results: &StudyResults,
+    assessed: &StudyAssessment,
+    contrast: Option<Contrast>,
+) -> Ranking {
+    let mut ranking = Ranking::new(contrast.as_ref().map_or(results, |contrast| &contrast.results));
+    ranking.measured = results.metrics.len();
+    ranking.keeps_winner = contrast.is_none();
+    if let Some(contrast) = contrast {
+        ranking.has_unequal_demands = contrast.has_unequal_demands;
+        ranking.groups = contrast.groups;
+        ranking.slo = contrast.slo;
+        ranking.series = contrast.series;
+    }
+
+    for limit in &plan.limits {
+        if let Some(metric) = results.metrics.iter().position(|metric| *metric == limit.metric) {
+            ranking.constraints.push(Constraint::new(&limit.text, metric, limit.value));
+        }
+    }
+
+    // Without checks and limits, every configuration is inconclusive, which is not worth showing.
+    if plan.limits.is_empty() && !assessed.points.iter().flatten().any(Assessment::has_criteria) {
+        return ranking;
+    }
+
+    for (assessment, misses_limit) in assessed.points.iter().zip(&assessed.misses_limits) {
+        let verdict = assessment.as_ref().filter(|assessment| assessment.has_criteria()).map(Assessment::verdict);
+        ranking.verdicts.push(if *misses_limit { Some(Verdict::Fail) } else { verdict });
+        // A run that could not finish has no checks, and is not close to a pass.
+        let finished =
+            assessment.as_ref().filter(|assessment| !assessment.checks().is_empty() || assessment.is_eligible());
+        ranking.margins.push(finished.map_or(f64::MIN, Assessment::margin));
+    }
+    ranking
+}
