@@ -1,5 +1,5 @@
-//! Orders the configurations of a study, and selects the metrics that tell them apart. The headline, the ranked table and
-//! the first charts all follow from a [`Ranking`].
+//! Orders the configurations of a study, and selects the metrics that tell them apart. The headline, the ranked table
+//! and the first charts all follow from a [`Ranking`].
 
 mod headline;
 

@@ -1,7 +1,7 @@
 //! Describes a sweep or comparison in text: the names of its configurations, their differences and what was run.
 //!
-//! The terminal, the HTML report and the charts all use these functions, so they agree. The placeholder latency of failed
-//! requests is never shown as a measurement.
+//! The terminal, the HTML report and the charts all use these functions, so they agree. The placeholder latency of
+//! failed requests is never shown as a measurement.
 
 mod short_names;
 

@@ -1,4 +1,4 @@
-//! Records how the strategies of a replication behaved, so that a study can show what its configurations do differently.
+//! Records how the strategies of a replication behaved, so that a study can show how its configurations differ.
 //!
 //! For example, two configurations differ in the autoscaler of `shop`. Their entries for that strategy then have
 //! different `settings`, and the report charts the ready replicas of each against the demand.

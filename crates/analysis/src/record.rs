@@ -46,7 +46,7 @@ pub fn simulate(
     complete(loaded, &finished, replication, None, stop)
 }
 
-/// Simulates one replication like [`simulate`], and adds the [`Behaviour`] that a study of so many `configurations` shows.
+/// Simulates one replication like [`simulate`], and adds the [`Behaviour`] for a study of so many `configurations`.
 pub fn simulate_in_study(
     loaded: &Loaded,
     replication: u32,

@@ -136,7 +136,7 @@ pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plo
     drawn(&study::charts(results, variants), &WIDE)
 }
 
-/// Draws the charts that open a study: how its strategies behave, their cost against their reliability, and the verdicts.
+/// Draws the charts that open a study: how its strategies behave, cost against reliability, and the verdicts.
 #[doc(hidden)]
 pub fn opening_plots(ranking: &Ranking) -> Vec<Plot> {
     drawn(&study::opening(ranking), &WIDE)
