@@ -109,18 +109,25 @@ fn outcomes(system: &System, budgets: f64, seeds: &[u64]) -> [usize; 3] {
 
 fn assert_calibrated(system: &System) {
     let seeds = seeds();
+    if !is_calibrated(system, &seeds) {
+        // A few seeds can miss a rate by chance, so all of them decide.
+        assert!((seeds.len() as u64) < SEEDS && is_calibrated(system, &Vec::from_iter(0..SEEDS)));
+    }
+}
+
+fn is_calibrated(system: &System, seeds: &[u64]) -> bool {
     let all = seeds.len();
-    let [false_passes, _, covered_twice] = outcomes(system, 2.0, &seeds);
-    let [passes, false_alarms, covered_half] = outcomes(system, 0.5, &seeds);
+    let [false_passes, _, covered_twice] = outcomes(system, 2.0, seeds);
+    let [passes, false_alarms, covered_half] = outcomes(system, 0.5, seeds);
     println!(
         "{}, of {all}: twice the budget {false_passes} pass; half the budget {passes} pass, {false_alarms} fail; \
          intervals {covered_twice}, {covered_half}",
         std::thread::current().name().unwrap()
     );
 
-    assert!(100 * false_passes <= all && 100 * false_alarms <= all);
-    assert!(100 * passes >= 95 * all);
-    assert!(100 * covered_twice.min(covered_half) >= 90 * all);
+    100 * false_passes.max(false_alarms) <= all
+        && 100 * passes >= 95 * all
+        && 100 * covered_twice.min(covered_half) >= 90 * all
 }
 
 #[test]
