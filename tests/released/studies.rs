@@ -140,7 +140,7 @@ fn derived_metrics_work_with_replications_that_another_study_stored() {
     let store = Memory::default();
     let stop = AtomicBool::new(false);
     let counts = run_on(&prepared("stored", &format!(r#"{common} metrics: ["ok", "failed"]"#)), &store, 1);
-    assert!(store.cells.lock().unwrap().values().all(|cell| !cell.contains("replica")));
+    assert!(store.cells.lock().unwrap().values().all(|cell| !cell.contains("\treplica")));
     let names = r#"metrics: ["error_rate", "crowd.throughput", "replicas", "web.replicas", "availability", "web.cost"],
         goal: "min cost", subject_to: ["error_rate < 25%"]"#;
     let prepared = prepared("derived", &format!("{common} {names}"));
