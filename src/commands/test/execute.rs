@@ -58,7 +58,7 @@ impl Running<'_> {
 
         self.settled = Some(assessment);
         if args.update {
-            self.wanted = self.wanted.max(FOR_RANGES);
+            self.wanted = self.wanted.max(args.cap.map_or(FOR_RANGES, |cap| cap.min(FOR_RANGES)));
         }
     }
 }

@@ -173,6 +173,17 @@ fn a_replication_without_its_rare_event_does_not_pass() {
 }
 
 #[test]
+fn a_heavy_tail_does_not_pass_on_a_lucky_seed() {
+    // Over 400 replications, 98.45% of the requests are good.
+    let seeds = String::from_iter((1..=40).map(|seed| format!(r#""{seed}": (seed: {seed}),"#)));
+    let fields = format!(
+        r#"services: {{ "web": (endpoints: {{ "get": [Work(Pareto(low: "5ms", alpha: 1.3, high: "10s"))] }}) }},
+        expect: Replace([(slo: "users", good: "99.2%", within: "1s")]), experiments: {{ {seeds} }}"#
+    );
+    assert_says(&extend(ONE_WORKER, &fields), 99, "test s.ron --cap 64", ": 0 passed");
+}
+
+#[test]
 fn a_busy_period_is_no_precedent_for_a_later_action() {
     let fields = r#"duration: "5min", services: { "web": (endpoints: { "get": [Work(Exponential(mean: "80ms"))] }) },
         faults: [(what: Slow(1.1), target: (service: "web"), when: At("10s"), lasts: "10s")],

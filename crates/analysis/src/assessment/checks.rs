@@ -182,7 +182,7 @@ fn judge(samples: &[&CheckSample], values: &[f64], found: &CheckEstimate, is_ste
     let is_disrupted = !is_steady && samples.iter().any(|sample| sample.is_disrupted);
     match rule.verdict(estimate.range.0, estimate.range.1) {
         Verdict::Inconclusive if rule.verdict(estimate.value, estimate.value) == Verdict::Fail && is_disrupted => {
-            (Verdict::Fail, "the observed value misses the limit in a run with a fault or an incident".to_owned())
+            (Verdict::Fail, "the run had a fault or an incident, so this miss is not treated as chance".to_owned())
         }
         Verdict::Inconclusive => (Verdict::Inconclusive, doubt(samples[0], found)),
         Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),

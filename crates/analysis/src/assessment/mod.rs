@@ -26,6 +26,7 @@ mod random_faults;
 pub mod range_search;
 mod replication_count;
 mod restart_loops;
+mod slow_tails;
 mod unfinished_releases;
 mod unknown_ranges;
 

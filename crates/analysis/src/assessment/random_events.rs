@@ -4,20 +4,23 @@
 //! lasts, however many requests the replication has. docs/reference/statistics.md lists these events.
 
 use gameday_engine::measure::Tally;
+use gameday_engine::measure::objective::SlowBudget;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::{Layout, each_call};
 use gameday_spec::schema::{During, Pipeline, Scenario, Step, walk};
 use models::balance::Balancer;
 use models::outcome::Outcome;
+use models::requests::attribution::Kind;
 use models::service::ServiceId;
-use models::spec::{Arrivals, CallPolicy, Component, Disruption};
+use models::spec::{Arrivals, CallPolicy, Component, Impact};
 use models::world::Gauge;
 use sim_core::keys::Keys;
 use sim_core::metric_value::MetricValue;
 use sim_core::units::Ratio;
-use sim_core::{Distribution, RequestRng, SimDuration, metric};
+use sim_core::{Distribution, SimDuration, metric};
 
 use super::random_faults::{MANY_DRAWS, SOME_DRAWS};
+use super::slow_tails::slow_share;
 use crate::metrics::Replication;
 
 /// Pods are not interchangeable if the busiest has this many times the mean load, beyond the noise of its count.
@@ -26,8 +29,12 @@ const UNEVEN_LOAD: f64 = 1.6;
 const NOISE: f64 = 3.0;
 /// A service has a standing queue if this many requests wait per replica in a quarter of the sampling intervals.
 const STANDING_QUEUE: f64 = 0.5;
-/// The number of samples that show whether a step can take long.
-const SAMPLES: usize = 8;
+/// A step can stall its service if the share of its time in slow executions is this fraction of the error budget.
+const STALL_OF_BUDGET: f64 = 0.05;
+/// The error budget of a workload that states none for slow requests.
+const BUDGET_DEFAULT: f64 = 0.01;
+/// The error budget that stands in for that of an SLO of 100%.
+const BUDGET_MIN: f64 = 1e-6;
 
 /// The number of replications like this one that have enough of each event. `values` are its metrics.
 pub(super) fn replications_needed(
@@ -178,28 +185,23 @@ fn bursts(scenario: &Scenario) -> Vec<f64> {
 fn has_unseen_stall(scenario: &Scenario, inputs: &Inputs, replication: &Replication) -> bool {
     let measure = &replication.measure;
     let Some(threshold) = measure.slow.iter().map(|log| log.objective.threshold).min() else { return false };
+    let budgets = measure.slow.iter().flat_map(|log| match log.objective.slow_budget {
+        SlowBudget::Slo(budget) | SlowBudget::Percentile(budget) => [Some(budget), log.objective.failure_budget],
+        SlowBudget::Unstated => [None, log.objective.failure_budget],
+    });
+    let budget = budgets.flatten().fold(BUDGET_DEFAULT, f64::min).max(BUDGET_MIN);
 
     scenario.services.values().zip(&measure.services).any(|(service, meter)| {
         let mut has_long_step = false;
         for steps in service.endpoints.values() {
             walk("", steps, &mut |_, step| {
                 if let Step::Work(time) | Step::Sleep(time) = step {
-                    has_long_step |= can_exceed(time, threshold, inputs);
+                    has_long_step |= slow_share(time, threshold, inputs) > STALL_OF_BUDGET * budget;
                 }
             });
         }
         has_long_step && slow_calls(&meter.calls.total(), threshold) < SOME_DRAWS as f64
     })
-}
-
-fn can_exceed(time: &Distribution, threshold: SimDuration, inputs: &Inputs) -> bool {
-    if let Distribution::Mixture(parts) = time {
-        return parts.iter().any(|(_, part)| can_exceed(part, threshold, inputs));
-    }
-
-    let sampler = time.sampler(&inputs.recordings);
-    let mut rng = RequestRng::new(0);
-    (0..SAMPLES).any(|_| sampler.draw(&mut rng) > threshold)
 }
 
 fn slow_calls(calls: &Tally, threshold: SimDuration) -> f64 {
@@ -227,9 +229,9 @@ fn is_uncertain(chance: Ratio) -> bool {
 
 /// Whether a fault or a release makes some requests fail, but not all.
 fn injects_random_errors(scenario: &Scenario) -> bool {
-    let of_faults = scenario.faults.iter().filter_map(|fault| match &fault.what {
-        Disruption::Errors(errors) => Some(errors.0),
-        Disruption::BrownOut(brown_out) => Some(brown_out.errors),
+    let impacts = scenario.faults.iter().flat_map(|fault| fault.what.properties().impacts);
+    let of_faults = impacts.filter_map(|impact| match impact {
+        Impact::Failures(Kind::Error, share) => Some(Ratio::new(share)),
         _ => None,
     });
     of_faults.chain(scenario.releases.iter().map(|release| release.version.error_rate)).any(is_uncertain)
