@@ -23,6 +23,7 @@ pub use gameday_algorithms::ids::ConsensusGroupId;
 use gameday_algorithms::ids::InjectionId;
 use gameday_algorithms::place::{Place, ZoneId};
 use gameday_algorithms::raft::check::{Checks, Rule};
+use gameday_algorithms::raft::elections::Decision;
 use gameday_algorithms::raft::group::{Group, GroupSettings};
 use gameday_algorithms::raft::{Input, Loss, Member, MemberId, Members, Output, Role, Settings, Term};
 use schema_derive::JsonSchema;
@@ -232,6 +233,13 @@ impl ConsensusGroup {
             let role = host.is_up().then(|| member.role());
             (member.id(), Status { role, term: member.term(), commit: member.commit() })
         })
+    }
+
+    /// Returns the members' decisions about leadership since the start of the run.
+    pub(crate) fn decisions(&self) -> Vec<Decision> {
+        let start = Time::ZERO + AGE;
+        let in_run = self.group.decisions().iter().filter(|decision| decision.at >= start);
+        in_run.map(|decision| Decision { at: Time::ZERO + decision.at.since(start), ..*decision }).collect()
     }
 
     /// Returns the first Raft correctness rule that was violated, if checks are enabled.

@@ -103,6 +103,12 @@ impl World {
         })
     }
 
+    /// Returns how many times a replica has stopped listening. It costs much less than reading the states of all pods.
+    #[doc(hidden)]
+    pub fn replica_stops(&self) -> u64 {
+        self.cluster.stops
+    }
+
     /// Returns the place of each node of a pool, and its actual state: `up`, `cordoned`, `down` or `removed`.
     #[doc(hidden)]
     pub fn node_states(&self) -> impl Iterator<Item = (Place, &'static str)> {

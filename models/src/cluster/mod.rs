@@ -21,6 +21,8 @@ mod container_stats;
 mod containers;
 mod control_plane;
 mod daemon_sets;
+#[doc(hidden)]
+pub mod decisions;
 mod delayed_commands;
 mod drain;
 mod fault_targets;
@@ -194,6 +196,9 @@ pub(crate) struct Cluster {
     is_scraped: bool,
     pools: Table<PoolId, Pool>,
     node_scaling: Option<NodeScaling>,
+    decision_log: decisions::Decisions,
+    /// The number of times that a replica has stopped listening.
+    stops: u64,
     provider: Option<Provider>,
     nodes: Table<NodeId, Node>,
     /// Retired dedicated nodes whose ids can be reused.
@@ -308,6 +313,8 @@ impl Cluster {
             without_node: Vec::new(),
             pools: Table::default(),
             node_scaling: None,
+            decision_log: decisions::Decisions::default(),
+            stops: 0,
             provider,
             nodes: Table::default(),
             hours: vec![0.0],

@@ -11,6 +11,7 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Rng, SimDuration};
 
+use super::decisions::NodeWait;
 use super::{Cluster, Command, Pool};
 use crate::world::{Event, Fact, World};
 
@@ -56,6 +57,22 @@ struct Order {
 }
 
 impl Pool {
+    /// Why pending pods still wait for this pool after a scan that saw `view` and decided on `actions`.
+    fn wait(&self, id: PoolId, view: &View<'_>, actions: &[Action]) -> Option<NodeWait> {
+        let (_, max) = self.provision.bounds?;
+        let id = cluster_autoscaler::PoolId(id.0.into());
+        let is_growing = view.starting.iter().any(|node| node.pool == id)
+            || actions.iter().any(|action| matches!(action, Action::Add { pool, .. } if *pool == id));
+
+        if view.nodes.iter().filter(|node| node.pool == id).count() >= max as usize {
+            Some(NodeWait::Maximum)
+        } else if self.available(1, 0) == 0 {
+            Some(NodeWait::SoldOut)
+        } else {
+            is_growing.then_some(NodeWait::Provisioning)
+        }
+    }
+
     /// The locations in which the pool can add nodes, as indices into `places`. There is one for each zone that is not
     /// in `lost`.
     fn open_places(&self, lost: &[ZoneId]) -> Vec<usize> {
@@ -136,6 +153,12 @@ impl World {
             scaling.zonal.push((open[zone].0, count, open[zone].1));
         }
         cx.after(scaling.scan_interval, Event::ScaleNodes);
+
+        for (id, pool) in cluster.pools.entries() {
+            let wait = if pending.is_empty() { None } else { pool.wait(id, &view, &actions) };
+            cluster.decision_log.node_pools.entry(id).or_default().set(cx.now, wait);
+        }
+
         for action in actions {
             match action {
                 Action::Add { pool, count } => {

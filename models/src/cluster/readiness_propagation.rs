@@ -85,6 +85,7 @@ impl World {
     /// Sets whether a replica listens. A proxy with health checks finds out after a delay.
     pub(crate) fn set_reachability(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, now: Reachability) {
         let before = std::mem::replace(&mut self.servers[replica].reachability, now);
+        self.cluster.stops += u64::from(now != before && now != Reachability::Listening);
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).set_reached(backend, now);
         if now == Reachability::Listening && cx.now > Time::ZERO {

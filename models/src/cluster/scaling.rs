@@ -9,6 +9,7 @@ use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};
 
 use super::container_resource_metrics::Scrape;
 use super::containers::MAIN;
+use super::decisions::Evaluation;
 use super::metric_sources::{Observer, SignalView};
 use super::{Cluster, Command};
 use crate::world::{Event, Fact, World};
@@ -171,6 +172,16 @@ impl World {
         let current = sets().map(|set| set.active).sum();
         let reading = Reading { desired, current, pods: &[], signals: &signals };
         let decision = self.cluster.run_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
+
+        let all_pods = sets().flat_map(|set| &set.pods).map(|pod| &self.cluster.pods[*pod]);
+        let evaluation = Evaluation {
+            desired: decision.replicas,
+            constraint: scaling.scale.constraint(),
+            ready: sets().map(|set| set.ready).sum(),
+            unscheduled: all_pods.filter(|pod| pod.node.is_none()).count() as u32,
+        };
+        self.cluster.decision_log.autoscalers.entry(id).or_default().set(cx.now, evaluation);
+
         if let Some(forecast) = decision.forecast {
             cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
         }

@@ -14,7 +14,8 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub enum Shedding {
-    /// Rejects requests that have queued for longer than this duration.
+    /// Rejects requests that have queued for longer than this duration. A request is rejected when it reaches the front
+    /// of the queue, so it counts as waiting until then.
     Waited(SimDuration),
     /// Controlled Delay (RFC 8289): rejects requests at an increasing rate while queueing delay stays above a target.
     CoDel {

@@ -129,5 +129,5 @@ fn a_run_warns_if_it_injects_more_faults_than_it_can_record() {
     let fault = r#"faults=[(what:Errors("1%"),target:(service:"web"),when:Every(interval:"1ms"),lasts:"500us")]"#;
     let scratch = Scratch::new("limits-injections", "small.ron", SMALL);
     let arguments = format!("run small.ron --no-report --no-fail --duration 11s --set {fault}");
-    expect(&scratch, 0, &arguments, &["faults are injected up to 11000 times"]);
+    expect(&scratch, 0, &arguments, &["faults are injected about 11000 times"]);
 }

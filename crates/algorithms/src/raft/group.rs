@@ -37,6 +37,7 @@ use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler,
 
 use super::blocking_disk_sync::MainLoop;
 use super::configuration::{Configuration, MemberId, Members};
+use super::elections::{Decision, Decisions, Reason};
 use super::journal::{Loss, WriteId};
 use super::member::{Input, Member, Output, Role};
 use super::message::Message;
@@ -254,6 +255,7 @@ pub struct Group<W = ()> {
     heartbeat: SimDuration,
     /// The time of the first skipped heartbeat, while the group is idle.
     idle_since: Option<Time>,
+    decisions: Decisions,
     watch: W,
 }
 
@@ -334,6 +336,7 @@ impl<W: Watch> Group<W> {
             skips_idle_heartbeats: settings.rests,
             heartbeat: settings.raft.heartbeat,
             idle_since: None,
+            decisions: Decisions::default(),
             watch,
         };
         (0..count).for_each(|index| group.start(MemberId(index as u8)));
@@ -543,6 +546,9 @@ impl<W: Watch> Group<W> {
             let mut outputs = std::mem::take(&mut self.outputs);
             self.watch.before(self.now, &host.member, &input);
             host.member.step(host.clock.shows(self.now), input, &mut outputs);
+            if let Some(reason) = host.member.reason.take() {
+                self.record_decision(id, reason);
+            }
             self.watch.after(self.now, &self.hosts, id, &outputs);
             if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
                 self.hosts[id.index()].main_loop.hold(&mut outputs);
@@ -568,6 +574,23 @@ impl<W: Watch> Group<W> {
             }
             self.outputs = outputs;
         }
+    }
+
+    #[cold]
+    fn record_decision(&mut self, member: MemberId, reason: Reason) {
+        let cut = &self.network.cut;
+        let running = self.hosts.iter().filter(|host| host.is_up).map(|host| host.member.id());
+        let connected: Members =
+            running.filter(|id| !cut[member.index()].contains(*id) && !cut[id.index()].contains(member)).collect();
+
+        let has_quorum = self.member(member).configuration().is_quorum(connected);
+        self.decisions.record(Decision { at: self.now, member, reason, connected, has_quorum });
+    }
+
+    /// Returns the members' decisions about leadership, in time order.
+    #[doc(hidden)]
+    pub fn decisions(&self) -> &[Decision] {
+        &self.decisions.all
     }
 
     /// Samples the duration of a disk operation on a member.

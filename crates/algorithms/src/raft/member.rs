@@ -29,6 +29,7 @@ use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::configuration::{Configuration, MemberId, Members};
 use super::deliberate_bugs::Mutant;
+use super::elections::Reason;
 use super::journal::{Ballot, Journal, Loss, Undo, WriteId};
 use super::log::{Entry, Index, Log, Payload, Position, Snapshot, Term};
 use super::message::{Body, Message, Round};
@@ -179,6 +180,8 @@ pub struct Member {
 
     /// The members that have granted this candidate a vote or pre-vote.
     supporters: Members,
+    /// The reason for the latest decision about leadership, until the group records it.
+    pub(super) reason: Option<Reason>,
 
     // Leader state.
     peers: Vec<Progress>,
@@ -220,6 +223,7 @@ impl Member {
             ignore_votes_until: Time::ZERO,
             wake_at: Time::MAX,
             supporters: Members::NONE,
+            reason: None,
             peers: Vec::new(),
             round: Round::default(),
             quorum_round: Round::default(),
@@ -397,7 +401,10 @@ impl Member {
         if deadline <= cx.now {
             match self.role {
                 Role::Leader => self.leader_tick(cx),
-                _ => self.campaign(cx, false),
+                _ => {
+                    self.reason = Some(self.leader.map_or(Reason::NoLeader, Reason::LeaderSilent));
+                    self.campaign(cx, false);
+                }
             }
         } else if deadline < Time::MAX && deadline > cx.now + self.settings.election_timeout.1 {
             // A deadline this far ahead means that the member's clock was set back, so restart the timers.
@@ -422,9 +429,13 @@ impl Member {
     /// Handles the leader's timer: checks the quorum, expires a leadership transfer and sends heartbeats.
     fn leader_tick(&mut self, cx: &mut Cx<'_>) {
         let timeout = self.settings.election_timeout.1;
-        if self.settings.check_quorum && self.quorum_round.sent + timeout <= cx.now {
-            self.step_down(cx);
-            return;
+        if self.quorum_round.sent + timeout <= cx.now {
+            if self.settings.check_quorum {
+                self.reason = Some(Reason::NoQuorum);
+                self.step_down(cx);
+                return;
+            }
+            self.reason = Some(Reason::QuorumUnchecked);
         }
         self.transfer = self.transfer.filter(|(_, until)| cx.now < *until);
         // Advance `heartbeat_at` only here. If the extra heartbeats sent for reads advanced it too, they would postpone
@@ -542,11 +553,14 @@ impl Member {
         cx.out.extend(own.filter(|(from, _)| *from == self.id).map(|(_, read)| Output::ReadRefused(read)));
     }
 
-    fn enter_term(&mut self, cx: &mut Cx<'_>, term: Term) {
+    fn enter_term(&mut self, cx: &mut Cx<'_>, from: MemberId, term: Term) {
         self.begin_write();
         self.ballot = Ballot { term, vote: None };
         match self.role {
-            Role::Leader => self.step_down(cx),
+            Role::Leader => {
+                self.reason = self.transfer.is_none().then_some(Reason::HigherTerm(from, term));
+                self.step_down(cx);
+            }
             _ if self.settings.wait_on_new_term => self.reset_election_timer(cx),
             _ => {}
         }
@@ -564,7 +578,7 @@ impl Member {
             match body {
                 // Pre-votes carry a prospective term, which must not advance this member's term.
                 Body::Vote { tentative: true, .. } | Body::Voted { tentative: true, granted: true } => {}
-                _ => self.enter_term(cx, term),
+                _ => self.enter_term(cx, from, term),
             }
         } else if term < self.ballot.term && !self.accepts_stale_ack(&body) {
             self.reject_stale(cx, from, &body);

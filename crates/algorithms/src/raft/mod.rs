@@ -8,6 +8,8 @@ mod blocking_disk_sync;
 pub mod check;
 pub mod configuration;
 mod deliberate_bugs;
+#[doc(hidden)]
+pub mod elections;
 pub mod group;
 pub mod journal;
 pub mod linearizable;

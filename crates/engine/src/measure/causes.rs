@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use models::component::ComponentId;
 use models::place::RegionId;
 use models::requests::attribution::{
-    DeclinedFailover, DegradationCause, DegradedResponse, Holder, QueuedReplicas, Repeat, ReplicaStates, ReplicationLag,
+    DeclinedFailover, DegradationCause, DegradedResponse, Holder, Kind, Part, QueuedReplicas, Repeat, ReplicaStates,
+    ReplicationLag,
 };
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
@@ -15,6 +16,9 @@ use models::world::World;
 use sim_core::Time;
 
 use super::Measure;
+
+/// The exact time at which a symptom first made a request of a workload fail or become slow, in each sampling interval.
+pub type Onsets = BTreeMap<(usize, WorkloadId, (Part, Kind)), Time>;
 
 /// The root cause data of one sampling interval.
 #[derive(Clone, Debug, Default)]
@@ -72,6 +76,11 @@ impl BadRequests {
 }
 
 impl Measure {
+    pub(super) fn note_onset(&mut self, workload: WorkloadId, cause: DegradationCause, at: Time) {
+        let first = self.onsets.entry((self.step_at(at), workload, (cause.at, cause.kind))).or_insert(at);
+        *first = at.min(*first);
+    }
+
     /// After the run, copies the degraded responses and replication lags from `world` into the record of each sampling
     /// interval.
     pub(super) fn read_observations(&mut self, world: &World, now: Time) {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use models::api;
 use models::chaos::FaultId;
 use models::cluster::Placement;
+use models::cluster::decisions::Decisions;
 use models::cluster::{ClusterGauge, Command, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
 use models::consensus::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
@@ -35,6 +36,8 @@ pub struct ClusterMeter {
     pub recoveries: Log<(Recovery, RecoveryEnd)>,
     pub healed: BTreeMap<(Cause, Action), RecoveryStats>,
     pub scalings: Log<Scaling>,
+    /// The reasons that controllers gave for their decisions.
+    pub decisions: Decisions,
     pub commands: u64,
     /// The longest time from a control plane decision to its effect, including decisions still pending at the end of
     /// the run.
@@ -292,6 +295,7 @@ impl ClusterMeter {
 
     /// Records what is blocking drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World, now: Time) {
+        self.decisions = world.decisions();
         self.refusals = world.refused_evictions().to_vec();
         self.preemptions = world.preemptions().to_vec();
         self.mechanisms.clone_from(world.mechanisms());

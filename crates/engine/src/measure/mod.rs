@@ -139,6 +139,8 @@ pub struct Measure {
     #[doc(hidden)]
     pub causes: Vec<StepCauses>,
     current_causes: StepCauses,
+    #[doc(hidden)]
+    pub onsets: causes::Onsets,
     cpu: cpu::CpuHistory,
     connections: connections::ConnectionHistory,
     containers: containers::ContainerHistory,
@@ -538,6 +540,7 @@ impl Measure {
             breaker_transitions: Log::default(),
             policies: policies(layout),
             causes: Vec::new(),
+            onsets: causes::Onsets::new(),
             current_causes: StepCauses::default(),
             cpu: Vec::new(),
             connections: Vec::new(),
@@ -812,6 +815,7 @@ impl Measure {
                     self.slow_request(client, setback, now, latency, ending);
                 } else if failed {
                     self.current_causes.count(client, setback, failed);
+                    self.note_onset(client.0, setback, now);
                 }
             }
             Fact::Repeated { site, by } => *self.current_causes.repeats.entry((site, by)).or_default() += 1,

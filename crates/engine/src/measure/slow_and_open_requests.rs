@@ -52,6 +52,9 @@ impl Measure {
         latency: SimDuration,
         ending: Ending,
     ) {
+        let overdue = latency - self.slow[usize::from(workload.0)].objective.threshold;
+        self.note_onset(workload, cause, Time::from_nanos(now.as_nanos() - overdue.as_nanos()));
+
         let workload = usize::from(workload.0);
         let slow = self.slow(&self.slow[workload], now, latency, ending);
         self.slow[workload].record(Slow { client: Some((region, cause)), ..slow });

@@ -16,7 +16,8 @@ pub enum Allowance {
     /// The guard stops the faults.
     Abort,
     /// The fault or operator action with this name has no effect, or only a part of its effect. With the name of a
-    /// workload: its peak comes after the end of the run.
+    /// workload: its peak comes after the end of the run. With the name of a release, such as "shop v2": its analysis
+    /// gets too little traffic.
     NoEffect(String),
     /// The pods of the service with this name keep restarting, or GitOps keeps deleting them.
     Restarts(String),

@@ -19,7 +19,8 @@ impl Check<'_> {
                 Allowance::NoEffect(_) if self.layout.faults.is_empty() => {}
                 Allowance::NoEffect(name) => {
                     let titles = self.layout.faults.clone();
-                    if !titles.contains(name) && !scenario.workloads.contains_key(name) {
+                    let is_other = scenario.workloads.contains_key(name) || self.layout.releases.contains(name);
+                    if !titles.contains(name) && !is_other {
                         self.unknown(&path, "fault or action", name, titles.iter().map(String::as_str));
                     }
                 }

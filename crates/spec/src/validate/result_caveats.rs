@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use models::chaos::Hits;
-use models::spec::Component;
+use models::spec::{Component, Schedule};
 
 use super::{calibration_caveats, ineffective_faults};
 use crate::inputs::Inputs;
@@ -144,15 +144,27 @@ fn largest_group_in(scenario: &Scenario, service: &Service, region: &str) -> u32
     service.all_groups().iter().filter_map(replicas).max().unwrap_or(0)
 }
 
-/// Returns a warning if the scenario schedules more fault injections than a run can record.
+/// The expected number of injections of a fault. A round of `Monkey` that selects no victim is not an injection.
+fn expected_injections(scenario: &Scenario, fault: &Fault) -> f64 {
+    let Some(interval) = fault.when.interval() else { return 1.0 };
+    let rounds = scenario.duration.as_secs_f64() / interval.as_secs_f64();
+    let Schedule::Monkey(monkey) = &fault.when else { return rounds };
+
+    let mut candidates = 0.0;
+    for (name, service) in &scenario.services {
+        if fault.target.service.as_ref().is_none_or(|target| target == name) {
+            candidates += f64::from(service.replica_count().max(1));
+        }
+    }
+    rounds * (monkey.level * candidates).min(1.0)
+}
+
+/// Returns a warning if the scenario is expected to have more fault injections than a run can record.
 fn unrecorded_injections(scenario: &Scenario) -> Option<Problem> {
-    let times = |fault: &Fault| {
-        fault.when.interval().and_then(|each| scenario.duration.as_nanos().checked_div(each.as_nanos())).unwrap_or(1)
-    };
-    let count: u64 = scenario.faults.iter().map(times).sum();
+    let count = scenario.faults.iter().map(|fault| expected_injections(scenario, fault)).sum::<f64>().round() as u64;
     (count > RECORDED_INJECTIONS_MAX as u64).then(|| {
         let message = format!(
-            "faults are injected up to {count} times, and only the first {RECORDED_INJECTIONS_MAX} can be named as the \
+            "faults are injected about {count} times, and only the first {RECORDED_INJECTIONS_MAX} can be named as the \
              trigger of an incident or appear in charts"
         );
         Problem::new(Code::Unmeasured, "faults", message).help("inject them less often, or shorten the run")

@@ -15,7 +15,7 @@ use models::spec::CallPolicy;
 use sim_core::SimDuration;
 
 use super::Check;
-use crate::schema::{Scenario, Step, Workload};
+use crate::schema::{Allowance, Scenario, Step, Workload};
 use crate::text::{Code, Problem, key};
 
 impl Check<'_> {
@@ -23,6 +23,10 @@ impl Check<'_> {
     pub(super) fn analyses(&mut self) {
         let scenario = self.scenario;
         for (index, release) in scenario.releases.iter().enumerate() {
+            if scenario.allow.contains(&Allowance::NoEffect(self.layout.releases[index].clone())) {
+                continue;
+            }
+
             let (number, name, service) =
                 scenario.services.get_full(&release.service).expect("references are validated first");
             let (path, rollout) = match (&release.rollout, &service.rollout) {
@@ -79,7 +83,8 @@ fn problem(demand: &Demand, path: &str, rate: f64) -> Problem {
         false => "send traffic to the new version before this analysis".to_owned(),
     };
     let dot = if place.is_empty() { "" } else { "." };
-    Problem::new(Code::InvalidValue, format!("{path}{dot}{place}"), message).help(help)
+    Problem::new(Code::InvalidValue, format!("{path}{dot}{place}"), message)
+        .help(format!("{help}; to simulate it anyway, add NoEffect(\"SERVICE VERSION\") to `allow`"))
 }
 
 /// Formats a value with no decimals from 10 upwards, and with at most two below that.

@@ -428,6 +428,9 @@ impl World {
         let sets = self.cluster.sets_of(cx.now, id, &active, &|pod| self.is_routed(pod));
         let Deployment { service, stable, .. } = self.cluster.deployments[id];
         let (mut plan, due) = active.plan(cx.now, &sets, self.servers.versions_of(service));
+        if let Some(measurement) = active.rollout.measurement() {
+            self.cluster.decision_log.analyses.entry(active.release).or_default().set(cx.now, measurement);
+        }
         active.is_undone |= matches!(plan.phase, Phase::Aborting | Phase::RolledBack);
         self.queue_sync(stable);
         let is_stateful = self.cluster.stateful_set(stable).is_some();

@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::analysis::{Analysis, Demand, Run, Verdict};
+use super::analysis::{Analysis, Demand, Measurement, Run, Verdict};
 use super::canary::WEIGHT_MAX;
 use super::progress_deadline::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, Traffic, View, sync};
@@ -114,6 +114,7 @@ impl Settings for BlueGreen {
             stage: Stage::Preview,
             progress: Progress::default(),
             judged: 0,
+            measurement: None,
         })
     }
 }
@@ -144,9 +145,14 @@ struct BlueGreenRollout {
     stage: Stage,
     progress: Progress,
     judged: u64,
+    measurement: Option<Measurement>,
 }
 
 impl RollOut for BlueGreenRollout {
+    fn measurement(&self) -> Option<Measurement> {
+        self.measurement
+    }
+
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         let late = self.is_late(now, view);
         if late && self.settings.progress_deadline_abort {
@@ -222,6 +228,7 @@ impl BlueGreenRollout {
         let preview = settings.preview_replicas.unwrap_or(view.replicas).min(view.replicas);
         let mut verdict = |run: &mut Run| {
             let verdict = run.look(now, view);
+            run.update(&mut self.measurement);
             self.judged = run.requests();
             verdict
         };

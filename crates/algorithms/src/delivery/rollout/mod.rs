@@ -58,6 +58,12 @@ pub trait RollOut: DynClone {
     /// views before relying on it. The request metrics in `view` cover only the time since the previous call;
     /// accumulate them with [`Observed::merge`].
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan;
+
+    /// The latest measurement of the rollout's analyses, for root-cause analysis. The default is none.
+    #[doc(hidden)]
+    fn measurement(&self) -> Option<analysis::Measurement> {
+        None
+    }
 }
 
 dyn_clone::clone_trait_object!(RollOut);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::analysis::{Analysis, Demand, Run, Verdict};
+use super::analysis::{Analysis, Demand, Measurement, Run, Verdict};
 use super::canary::WEIGHT_MAX;
 use super::progress_deadline::{Progress, status};
 use super::{Phase, Plan, Reason, RollOut, SetView, Settings, View, earlier, sync};
@@ -155,10 +155,15 @@ struct RollingUpdate {
     /// The reason for the rollback, if there is one.
     undone: Option<Reason>,
     judged: u64,
+    measurement: Option<Measurement>,
     run: Option<Run>,
 }
 
 impl RollOut for RollingUpdate {
+    fn measurement(&self) -> Option<Measurement> {
+        self.measurement
+    }
+
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         self.judge(now, view);
         if self.is_late(now, view) && self.settings.undo && self.undone.is_none() {
@@ -204,7 +209,16 @@ impl RollingUpdate {
     fn new(settings: &Rolling, held_back: Option<u32>) -> RollingUpdate {
         let settings = settings.clone();
         let progress = Progress::default();
-        RollingUpdate { settings, held_back, replicas: None, progress, undone: None, judged: 0, run: None }
+        RollingUpdate {
+            settings,
+            held_back,
+            replicas: None,
+            progress,
+            undone: None,
+            judged: 0,
+            measurement: None,
+            run: None,
+        }
     }
 
     /// Whether a StatefulSet's update is paused: every pod except the `held_back` ones is updated, and all pods are
@@ -238,7 +252,9 @@ impl RollingUpdate {
             return;
         }
         let run = self.run.get_or_insert_with(|| Run::new(analysis, now));
-        match run.look(now, view) {
+        let verdict = run.look(now, view);
+        run.update(&mut self.measurement);
+        match verdict {
             Verdict::Failed(reason) => self.undo(view, reason),
             _ => self.judged = self.run.as_ref().map_or(0, Run::requests),
         }

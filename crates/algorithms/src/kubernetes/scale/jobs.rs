@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
+use super::constraint::{Constraint, Rule};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 
 /// The time in which the Job controller notices a new or a finished run.
@@ -62,6 +63,11 @@ impl Scale for Jobs {
             runs if runs > self.max => Decision::new(self.max, Reason::TooManyReplicas),
             runs => Decision::new(runs, Reason::DesiredWithinRange),
         }
+    }
+
+    /// Each run gets its pod at once, so only `max` can leave one without a pod.
+    fn constraint(&self) -> Option<Constraint> {
+        Some(Rule::Maximum.of("max"))
     }
 
     fn period(&self) -> SimDuration {

@@ -18,6 +18,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
+use super::constraint::{Constraint, Rule};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::validation::refuse;
 
@@ -139,6 +140,7 @@ impl Settings for Kpa {
             idle_since: None,
             panic: None,
             recommendations: VecDeque::new(),
+            constraint: None,
         })
     }
 }
@@ -158,6 +160,7 @@ struct PodAutoscaler {
     /// The recommended replica counts within the scale-down delay, in descending order. An entry is dropped once a
     /// later recommendation is at least as high.
     recommendations: VecDeque<(Time, u32)>,
+    constraint: Option<Constraint>,
 }
 
 impl PodAutoscaler {
@@ -184,6 +187,16 @@ impl PodAutoscaler {
             self.panic = Some((now, self.panic.map_or(0, |(_, highest)| highest)));
         }
         self.panic = self.panic.filter(|(exceeded, _)| now.since(*exceeded) <= settings.stable_window);
+
+        let wanted = if self.panic.is_some() { stable.max(burst) } else { stable };
+        self.constraint = Some(if wanted > most {
+            Rule::StepLimit.of("max_scale_up_rate")
+        } else if burst > wanted.max(ready) {
+            Rule::Cooldown.of("stable_window")
+        } else {
+            Rule::Target.of("target")
+        });
+
         let Some((_, highest)) = &mut self.panic else { return limited(stable) };
         *highest = limited(stable.max(burst)).max(*highest);
         *highest
@@ -207,6 +220,7 @@ impl PodAutoscaler {
 impl Scale for PodAutoscaler {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
         let Some(&Some(concurrency)) = reading.signals.first() else {
+            self.constraint = Some(Rule::NoMetric.of("target"));
             return Decision::new(reading.desired, Reason::FailedGetExternalMetric);
         };
         if reading.desired == 0 && concurrency == 0 && self.settings.min == 0 {
@@ -236,6 +250,12 @@ impl Scale for PodAutoscaler {
             wanted = 1;
         }
         let replicas = self.settings.bounds().hold(wanted);
+        if replicas < wanted {
+            self.constraint = Some(Rule::Maximum.of("max"));
+        } else if replicas < reading.desired {
+            self.constraint = Some(Rule::ScaleIn.of("scale_down_delay"));
+        }
+
         let reason = match replicas {
             0 => Reason::Deactivated,
             _ if replicas < wanted => Reason::TooManyReplicas,
@@ -244,6 +264,10 @@ impl Scale for PodAutoscaler {
             _ => Reason::PresentLoad,
         };
         Decision::new(replicas, reason)
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        self.constraint
     }
 
     fn period(&self) -> SimDuration {

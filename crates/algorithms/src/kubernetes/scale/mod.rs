@@ -5,6 +5,8 @@
 //! controllers, an autoscaler assumes that its decisions are applied.
 
 mod bounds;
+#[doc(hidden)]
+pub mod constraint;
 mod decision;
 mod fixed_replicas;
 pub mod hpa;
@@ -76,6 +78,12 @@ pub trait Scale: DynClone {
 
     /// Receives a generator for the autoscaler's own random numbers, before the first decision. The default ignores it.
     fn seed(&mut self, _rng: RequestRng) {}
+
+    /// The setting that determined the latest decision. The default is that none is known.
+    #[doc(hidden)]
+    fn constraint(&self) -> Option<constraint::Constraint> {
+        None
+    }
 
     /// The replica bounds and status conditions that monitoring reports, if this is a HorizontalPodAutoscaler.
     fn hpa_status(&self) -> Option<(Bounds, hpa::controller::Conditions)> {

@@ -15,6 +15,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
+use super::constraint::{Constraint, Rule};
 use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
 use super::hpa::settings::Hpa;
@@ -144,7 +145,15 @@ impl Settings for QueueLength {
         let hpa = Controller::new(self.hpa().spec());
         let poll_due = Time::ZERO;
         let sync_due = Time::ZERO;
-        Box::new(QueueScaler { settings: self.clone(), hpa, unserved: None, last_work: None, poll_due, sync_due })
+        Box::new(QueueScaler {
+            settings: self.clone(),
+            hpa,
+            unserved: None,
+            last_work: None,
+            poll_due,
+            sync_due,
+            constraint: None,
+        })
     }
 }
 
@@ -159,6 +168,7 @@ struct QueueScaler {
     last_work: Option<Time>,
     poll_due: Time,
     sync_due: Time,
+    constraint: Option<Constraint>,
 }
 
 /// Returns whether a periodic action is due, and if so advances `due` past `now`.
@@ -202,12 +212,29 @@ impl Scale for QueueScaler {
         let polls = advance_if_due(&mut self.poll_due, now, self.settings.polling);
         let queued = if polls { waiting.max(self.unserved.take()) } else { None };
         let polled = queued.and_then(|queued| self.poll(now, reading.desired, queued));
-        match polled {
+        let decision = match polled {
             Some(decision) => decision,
             None if reading.desired == 0 => Decision::new(0, Reason::Deactivated),
             None if syncs => self.hpa.decide(now, reading),
             None => Decision::new(self.settings.bounds().hold(reading.desired), Reason::DesiredWithinRange),
-        }
+        };
+
+        let has_work = self.unserved.is_some_and(|queued| queued as f64 > self.settings.activation * 1e3);
+        self.constraint = match (reading.desired, decision.replicas) {
+            (0, 0) if has_work => Some(Rule::Cooldown.of("polling")),
+            (0, 0) => Some(Rule::Target.of("activation")),
+            (_, 0) => Some(Rule::ScaleIn.of("cooldown")),
+            _ => self.hpa.constraint().map(|constraint| match constraint.rule {
+                Rule::Target | Rule::Tolerance | Rule::Proportional => Rule::Target.of("average"),
+                Rule::NoMetric => Rule::NoMetric.of("source"),
+                _ => constraint,
+            }),
+        };
+        decision
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        self.constraint
     }
 
     /// The greatest common divisor of the HPA's sync period and KEDA's polling interval, so that both can run on time.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
+use super::constraint::{Constraint, Rule};
 use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::support::validation::refuse;
@@ -113,6 +114,10 @@ impl Scale for Scheduled {
     fn decide(&mut self, now: Time, _: &Reading<'_>) -> Decision {
         let bounds = Bounds { min: self.min, max: self.max };
         Decision::new(bounds.hold(self.replicas(now)), Reason::Schedule)
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        Some(Rule::Schedule.of(if self.windows.is_empty() { "steps" } else { "windows" }))
     }
 
     fn period(&self) -> SimDuration {

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
+use super::constraint::{Constraint, Rule};
 use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::kubernetes::pod::Resources;
@@ -139,7 +140,7 @@ impl Settings for Threshold {
     }
 
     fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
-        Box::new(StepScaler { settings: self.clone(), last_out: None, last_in: None })
+        Box::new(StepScaler { settings: self.clone(), last_out: None, last_in: None, constraint: None })
     }
 }
 
@@ -148,6 +149,7 @@ struct StepScaler {
     settings: Threshold,
     last_out: Option<Time>,
     last_in: Option<Time>,
+    constraint: Option<Constraint>,
 }
 
 /// The lower threshold: half of the upper one unless given.
@@ -190,7 +192,7 @@ fn is_within(now: Time, last: Option<Time>, cooldown: SimDuration) -> bool {
 }
 
 impl StepScaler {
-    fn recommend(&self, now: Time, reading: &Reading<'_>) -> (u32, Reason) {
+    fn recommend(&self, now: Time, reading: &Reading<'_>) -> (u32, Reason, Constraint) {
         let Threshold { above, below, memory, step, cooldown_out, cooldown_in, .. } = self.settings;
         let desired = reading.desired;
         let cpu = ResourceUsage::new(reading, |resources| resources.cpu.as_milli(), above, below);
@@ -200,18 +202,18 @@ impl StepScaler {
         let mut watched = std::iter::once(&cpu).chain(&memory);
         if watched.clone().any(ResourceUsage::is_above) {
             if is_within(now, self.last_out, cooldown_out) {
-                return (desired, Reason::Cooldown);
+                return (desired, Reason::Cooldown, Rule::Cooldown.of("cooldown_out"));
             }
-            (desired.saturating_add(step.size_for(desired)), Reason::AboveThreshold)
+            (desired.saturating_add(step.size_for(desired)), Reason::AboveThreshold, Rule::StepLimit.of("step"))
         } else if watched.clone().all(ResourceUsage::is_below) {
             if is_within(now, self.last_out.max(self.last_in), cooldown_in) {
-                return (desired, Reason::Cooldown);
+                return (desired, Reason::Cooldown, Rule::Target.of("above"));
             }
-            (desired.saturating_sub(step.size_for(desired)), Reason::BelowThreshold)
+            (desired.saturating_sub(step.size_for(desired)), Reason::BelowThreshold, Rule::ScaleIn.of("below"))
         } else if watched.any(|resource| resource.used.is_none()) {
-            (desired, Reason::FailedGetResourceMetric)
+            (desired, Reason::FailedGetResourceMetric, Rule::NoMetric.of("above"))
         } else {
-            (desired, Reason::BetweenThresholds)
+            (desired, Reason::BetweenThresholds, Rule::Target.of("above"))
         }
     }
 }
@@ -219,7 +221,7 @@ impl StepScaler {
 impl Scale for StepScaler {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
         let Threshold { min, max, .. } = self.settings;
-        let (recommended, reason) = self.recommend(now, reading);
+        let (recommended, reason, constraint) = self.recommend(now, reading);
         let replicas = Bounds { min, max }.hold(recommended);
         if replicas > reading.desired {
             self.last_out = Some(now);
@@ -231,7 +233,14 @@ impl Scale for StepScaler {
             held if held > recommended => Reason::TooFewReplicas,
             _ => reason,
         };
+
+        let wants_more = matches!(constraint.rule, Rule::Cooldown | Rule::StepLimit);
+        self.constraint = Some(if wants_more && replicas == max { Rule::Maximum.of("max") } else { constraint });
         Decision::new(replicas, reason)
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        self.constraint
     }
 
     fn period(&self) -> SimDuration {

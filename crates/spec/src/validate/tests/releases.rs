@@ -79,7 +79,7 @@ fn rollout_analyses_with_too_little_traffic_are_rejected() {
     35 | ...v2"), rollout: Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s")]))],
        |                                                ^^^^^^^^ at releases[0].rollout.steps[1]
        |
-       = help: increase `interval` to at least 6min27s, or send more traffic to the new version
+       = help: increase `interval` to at least 6min27s, or send more traffic to the new version; to simulate it anyway, add NoEffect("SERVICE VERSION") to `allow`
     "#);
     assert_eq!(step(7, r#"interval: "30s""#), "");
     assert_eq!(step(1, r#"interval: "30s", count: 2, inconclusive_limit: 2"#), "", "nothing waits for these");

@@ -122,6 +122,21 @@ pub enum Verdict {
     Inconclusive,
 }
 
+/// One round of checks, with the settings that decide what follows from it.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Measurement {
+    pub at: Time,
+    /// The worst result of a check.
+    pub result: Measured,
+    /// The requests to the new version in this round.
+    pub requests: u64,
+    pub min_requests: u64,
+    pub interval: SimDuration,
+    /// The name and the value of the setting that limits the number of failed rounds.
+    pub failure_limit: (&'static str, i64),
+}
+
 /// The state of a running analysis.
 #[derive(Clone, Debug)]
 pub struct Run {
@@ -136,6 +151,7 @@ pub struct Run {
     /// The variables that each scripted check keeps between measurements.
     states: Vec<SavedState>,
     verdict: Verdict,
+    latest: Option<Measurement>,
 }
 
 impl Run {
@@ -148,6 +164,7 @@ impl Run {
             checks: vec![Default::default(); settings.checks.len()],
             states: vec![SavedState::default(); settings.checks.len()],
             verdict: Verdict::Running,
+            latest: None,
             settings: settings.clone(),
         }
     }
@@ -161,7 +178,7 @@ impl Run {
             self.window[index].merge(seen);
         }
         if now >= self.next {
-            self.measure();
+            self.measure(now);
             self.next = now + self.settings.interval;
         }
         self.verdict
@@ -177,10 +194,19 @@ impl Run {
         self.all[1].requests
     }
 
-    fn measure(&mut self) {
+    /// Replaces `known` with the latest measurement of this analysis, if that is newer.
+    pub(super) fn update(&self, known: &mut Option<Measurement>) {
+        if self.latest.map(|measurement| measurement.at) > known.map(|measurement| measurement.at) {
+            *known = self.latest;
+        }
+    }
+
+    fn measure(&mut self, now: Time) {
         for (all, window) in self.all.iter_mut().zip(&self.window) {
             all.merge(window);
         }
+
+        let mut result = Measured::Successful;
         for ((check, state), (counters, reason)) in
             self.settings.checks.iter().zip(&mut self.states).zip(&mut self.checks)
         {
@@ -188,8 +214,20 @@ impl Run {
             counters.add(measured);
             if let Measured::Failed(failure) = measured {
                 *reason = Some(failure);
+                result = measured;
+            } else if result == Measured::Successful {
+                result = measured;
             }
         }
+        self.latest = Some(Measurement {
+            at: now,
+            result,
+            requests: self.window[1].requests,
+            min_requests: self.settings.min_requests.max(1),
+            interval: self.settings.interval,
+            failure_limit: ("failure_limit", self.settings.failure_limit.into()),
+        });
+
         self.window.iter_mut().for_each(Observed::clear);
         let limits = self.settings.limits();
         let statuses: Vec<Status> = self.checks.iter().map(|(counters, _)| limits.assess(counters, false)).collect();

@@ -4,7 +4,7 @@ use sim_core::{SimDuration, Time};
 
 use super::counts::{self, Basic, Counts, Retreat, Routed, Scale};
 use super::{Canary, CanaryScale, Step, WEIGHT_MAX};
-use crate::delivery::rollout::analysis::{Run, Verdict};
+use crate::delivery::rollout::analysis::{Measurement, Run, Verdict};
 use crate::delivery::rollout::progress_deadline::{Progress, forward};
 use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, SetView, Traffic, View, earlier, sync};
 
@@ -26,6 +26,7 @@ pub(super) struct CanaryRollout {
     /// When the rollout ended and, if it was aborted, why.
     end: Option<(Time, Option<Reason>)>,
     judged: u64,
+    measurement: Option<Measurement>,
 }
 
 impl CanaryRollout {
@@ -35,6 +36,10 @@ impl CanaryRollout {
 }
 
 impl RollOut for CanaryRollout {
+    fn measurement(&self) -> Option<Measurement> {
+        self.measurement
+    }
+
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         let mut phase = Phase::Progressing;
         let mut again = None;
@@ -84,7 +89,9 @@ impl CanaryRollout {
         let is_seen = if self.settings.router { view.weight > 0 } else { view.canary.available > 0 };
         if let Some(analysis) = self.settings.analysis.as_ref().filter(|_| is_seen || self.background.is_some()) {
             let run = self.background.get_or_insert_with(|| Run::new(analysis, now));
-            match run.look(now, view) {
+            let verdict = run.look(now, view);
+            run.update(&mut self.measurement);
+            match verdict {
                 Verdict::Failed(reason) => {
                     self.judged = run.requests();
                     self.abort(now, reason);
@@ -137,6 +144,7 @@ impl CanaryRollout {
                 Step::Analysis(analysis) => {
                     let run = self.run.get_or_insert_with(|| Run::new(&analysis, now));
                     let verdict = run.look(now, view);
+                    run.update(&mut self.measurement);
                     self.judged = run.requests();
                     match verdict {
                         Verdict::Running => return (Phase::Analysing, run.next(), None),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
-use super::analysis::{Check, Demand, Measured};
+use super::analysis::{Check, Demand, Measured, Measurement};
 use super::progress_deadline::{Progress, forward};
 use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View, earlier};
 use crate::script::SavedState;
@@ -173,6 +173,7 @@ impl Settings for Progressive {
             progress: Progress::default(),
             reason: None,
             judged: 0,
+            measurement: None,
         })
     }
 }
@@ -195,9 +196,14 @@ struct ProgressiveRollout {
     /// The reason for the most recent failure of a check or of the progress deadline.
     reason: Option<Reason>,
     judged: u64,
+    measurement: Option<Measurement>,
 }
 
 impl RollOut for ProgressiveRollout {
+    fn measurement(&self) -> Option<Measurement> {
+        self.measurement
+    }
+
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         for (window, seen) in self.window.iter_mut().zip([view.stable_seen, view.canary_seen]) {
             window.merge(seen);
@@ -271,6 +277,18 @@ impl ProgressiveRollout {
             failed.is_none()
         });
         if judged {
+            self.measurement = Some(Measurement {
+                at: now,
+                result: match failed {
+                    None => Measured::Successful,
+                    Some(Reason::Inconclusive) => Measured::Inconclusive,
+                    Some(reason) => Measured::Failed(reason),
+                },
+                requests: seen,
+                min_requests: self.settings.min_requests.max(1),
+                interval: self.settings.interval,
+                failure_limit: ("threshold", self.settings.threshold.into()),
+            });
             self.judged += seen;
             self.reason = failed.or(self.reason);
         }

@@ -2,12 +2,13 @@
 
 use sim_core::{Bytes, Cores, SimDuration, Time};
 
-use super::behavior::Directions;
-use super::calculator::Calculator;
+use super::behavior::{Directions, Select};
+use super::calculator::{Calculator, Proposal};
 use super::history::{Recommendation, Recommendations};
 use super::measure::{Measure, Resource};
 use super::rates::{self, Recent};
 use super::requests::{Container, PodContainers};
+use crate::kubernetes::scale::constraint::{Constraint, Rule};
 use crate::kubernetes::scale::{Bounds, ContainerReading, Decision, PodReading, Reading, Reason, Scale};
 
 /// The configuration of an HPA, in the controller's units.
@@ -48,13 +49,21 @@ pub struct Controller {
     recommendations: Option<Recommendations>,
     recent: Recent,
     conditions: Conditions,
+    constraint: Option<Constraint>,
 }
 
 impl Controller {
     /// Creates a controller without history.
     pub fn new(spec: Spec) -> Controller {
         let conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
-        Controller { spec, scopes: Vec::new(), recommendations: None, recent: Recent::default(), conditions }
+        Controller {
+            spec,
+            scopes: Vec::new(),
+            recommendations: None,
+            recent: Recent::default(),
+            conditions,
+            constraint: None,
+        }
     }
 
     /// Restricts each metric to the container named at the same index of `scopes`, like a Kubernetes
@@ -73,24 +82,68 @@ impl Controller {
         self.conditions
     }
 
-    /// Returns the highest replica count that any metric proposes, or the reason why the metrics cannot be used.
-    fn propose(&self, now: Time, reading: &Reading<'_>, containers: &[ContainerReading<'_>]) -> Result<u32, Reason> {
-        let mut largest = None;
+    /// Returns the highest replica count that any metric proposes and its basis, or the reason why the metrics cannot be
+    /// used.
+    fn propose(
+        &self,
+        now: Time,
+        reading: &Reading<'_>,
+        containers: &[ContainerReading<'_>],
+    ) -> Result<(u32, Constraint), Reason> {
+        let mut largest: Option<(u32, Constraint)> = None;
         let mut failure = None;
         for (index, measure) in self.spec.measures.iter().enumerate() {
             let scope = self.scopes.get(index).and_then(Option::as_deref);
             let proposal = measured_pods(measure, scope, reading.pods, containers)
                 .and_then(|pods| self.spec.calculator.propose(now, measure, &Reading { pods, ..*reading }, &[]).ok());
             match proposal {
-                Some(proposal) => largest = largest.max(Some(proposal.replicas)),
+                Some(proposal) if largest.is_some_and(|(replicas, _)| replicas >= proposal.replicas) => {}
+                Some(proposal) => largest = Some((proposal.replicas, self.basis(measure, proposal))),
                 None => failure = failure.or(Some(measure.failure())),
             }
         }
         match (largest, failure) {
             // With a metric missing, the controller may scale up but not down.
-            (Some(replicas), Some(reason)) if replicas < reading.desired => Err(reason),
-            (Some(replicas), _) => Ok(replicas),
+            (Some((replicas, _)), Some(reason)) if replicas < reading.desired => Err(reason),
+            (Some(largest), _) => Ok(largest),
             (None, reason) => Err(reason.unwrap_or(Reason::FailedGetResourceMetric)),
+        }
+    }
+
+    /// Says where a metric stands in relation to its target.
+    fn basis(&self, measure: &Measure, proposal: Proposal) -> Constraint {
+        let utilization = f64::from(proposal.utilization.unwrap_or(0));
+        let (setting, ratio) = match *measure {
+            Measure::Utilization(Resource::Cpu, target) => ("cpu", utilization / f64::from(target)),
+            Measure::Utilization(Resource::Memory, target) => ("memory", utilization / f64::from(target)),
+            Measure::PerPod(_, target) | Measure::Value(_, target) | Measure::PerReplica(_, target) => {
+                ("metrics", proposal.usage as f64 / target as f64)
+            }
+        };
+
+        if ratio <= 1.0 {
+            Rule::Target.of(setting)
+        } else if ratio <= 1.0 + self.spec.calculator.tolerances.up {
+            Rule::Tolerance.of(setting)
+        } else {
+            Rule::Proportional.of(setting)
+        }
+    }
+
+    /// The setting that overrode the metrics in a decision with this `reason`, if one did.
+    fn override_of(&self, reason: Reason, is_scale_in: bool) -> Option<Constraint> {
+        let rules = self.spec.rules.as_ref();
+        let has_own_window = rules.is_some_and(|rules| rules.down.window != self.spec.downscale_stabilization);
+        let is_disabled = rules.is_some_and(|rules| rules.up.select == Select::Disabled);
+
+        match reason {
+            Reason::TooManyReplicas => Some(Rule::Maximum.of("max")),
+            Reason::ScaleUpLimit if is_disabled => Some(Rule::StepLimit.of("behavior.scale_up.select")),
+            Reason::ScaleUpLimit => Some(Rule::StepLimit.of("behavior.scale_up.policies")),
+            Reason::ScaleUpStabilized => Some(Rule::Cooldown.of("behavior.scale_up.window")),
+            _ if is_scale_in && has_own_window => Some(Rule::ScaleIn.of("behavior.scale_down.window")),
+            _ if is_scale_in => Some(Rule::ScaleIn.of("downscale_stabilization")),
+            _ => None,
         }
     }
 
@@ -176,6 +229,7 @@ impl Scale for Controller {
         // before it scales down.
         let first = || Recommendations::new(vec![Recommendation { at: now, replicas: current }]);
         self.recommendations.get_or_insert_with(first);
+        self.constraint = None;
         let (replicas, reason) = if current == 0 && bounds.min != 0 {
             self.conditions.active = Some(Reason::ScalingDisabled);
             (0, Reason::ScalingDisabled)
@@ -185,11 +239,13 @@ impl Scale for Controller {
             (bounds.min, Reason::TooFewReplicas)
         } else {
             match self.propose(now, reading, containers) {
-                Ok(proposed) => {
+                Ok((proposed, basis)) => {
+                    self.constraint = Some(basis);
                     self.conditions.active = Some(Reason::ValidMetricFound);
                     self.normalize(now, current, proposed)
                 }
                 Err(failure) => {
+                    self.constraint = Some(Rule::NoMetric.of("metrics"));
                     self.conditions.active = Some(failure);
                     (current, failure)
                 }
@@ -198,7 +254,12 @@ impl Scale for Controller {
         if replicas != current {
             self.rescale(now, current, replicas);
         }
+        self.constraint = self.override_of(reason, replicas < current).or(self.constraint);
         Decision::new(replicas, reason)
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        self.constraint
     }
 
     fn period(&self) -> SimDuration {

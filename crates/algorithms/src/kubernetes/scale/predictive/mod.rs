@@ -21,6 +21,7 @@ use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
+use super::constraint::{Constraint, Rule};
 use super::hpa::history::Recommendations;
 use super::hpa::settings::sync_period_default;
 use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
@@ -169,6 +170,7 @@ impl Settings for Predictive {
             samples: Mean::default(),
             predictions: VecDeque::new(),
             recommendations: Recommendations::default(),
+            constraint: None,
         })
     }
 }
@@ -197,6 +199,7 @@ struct PredictiveScaler {
     /// Pairs of step index and predicted load, oldest first.
     predictions: VecDeque<(u64, f64)>,
     recommendations: Recommendations,
+    constraint: Option<Constraint>,
 }
 
 impl PredictiveScaler {
@@ -258,7 +261,10 @@ impl Scale for PredictiveScaler {
         let Predictive { min, max, hold, .. } = self.settings;
         let bounds = Bounds { min, max };
         let (need, reason) = match (present, predicted) {
-            (None, None) => return Decision::new(bounds.hold(reading.desired), Reason::FailedGetExternalMetric),
+            (None, None) => {
+                self.constraint = Some(Rule::NoMetric.of("load"));
+                return Decision::new(bounds.hold(reading.desired), Reason::FailedGetExternalMetric);
+            }
             (Some(present), predicted) if predicted.is_none_or(|predicted| predicted <= present) => {
                 (present, Reason::PresentLoad)
             }
@@ -269,7 +275,19 @@ impl Scale for PredictiveScaler {
         let replicas = bounds.hold(self.recommendations.stabilize(now, hold, desired));
         let reason = if replicas > desired { Reason::ScaleDownStabilized } else { reason };
         let forecast = predicted.map(|value| Forecast { value, error });
+
+        self.constraint = Some(if self.replicas(need) > max {
+            Rule::Maximum.of("max")
+        } else if replicas < reading.desired {
+            Rule::ScaleIn.of("hold")
+        } else {
+            Rule::Target.of("per_replica")
+        });
         Decision { replicas, reason, forecast }
+    }
+
+    fn constraint(&self) -> Option<Constraint> {
+        self.constraint
     }
 
     fn period(&self) -> SimDuration {
