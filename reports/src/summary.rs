@@ -103,7 +103,9 @@ pub(crate) fn problems(results: &Results) -> Vec<String> {
 /// incident's root cause already explains them.
 pub(crate) fn first_causes(results: &Results) -> Option<String> {
     let mut of_requests = results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests);
-    let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
+    let ignores_slow = root_cause::fails_only_availability(results);
+    let is_explained =
+        of_requests.any(|incident| !incident.why.chain.is_empty() && (incident.failed > 0 || !ignores_slow));
     let is_notable =
         results.checked(Verdict::Fail) > 0 || !problems(results).is_empty() || requests::has_bad_requests(results);
     root_cause::first_causes(results).filter(|_| is_notable && !is_explained)

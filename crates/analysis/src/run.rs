@@ -143,7 +143,7 @@ pub(crate) fn run_all(
         }
         _ => assessment::assess(&Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()))),
     };
-    let mut results = results(scenario, kept);
+    let mut results = results(scenario, kept, &assessment);
     report::add_assessment(&mut results, &assessment, interrupted);
     records.retain(|_| !interrupted);
     let evidence = Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()));
@@ -402,10 +402,19 @@ fn simulate<O: EventLoop>(
         let interval = PodHistory::interval(&layout);
         let (mut reported, mut samples) = (sim.events(), 0);
         let mut time = measured_from;
+        let mut due = measured_from;
+        let mut known_disruptions = 0;
         while time <= end && O::run(&mut sim, time, stop, &report) {
-            pods.sample(&layout, sim.world(), time);
-            time = time + interval;
-            samples += 1;
+            let disruptions = sim.world().replica_stops() + sim.observer().0.chaos.injection_count;
+            if time == due {
+                pods.sample(&layout, sim.world(), time);
+                due = due + interval;
+                samples += 1;
+            } else if disruptions > known_disruptions {
+                pods.keep_if_worse(&layout, sim.world(), time);
+            }
+            known_disruptions = disruptions;
+            time = due.min(time + PodHistory::poll_interval(&layout));
             if sim.events() >= reported + EVENTS_PER_REPORT || samples == SAMPLES_PER_REPORT {
                 (reported, samples) = (sim.events(), 0);
                 report(&sim);
@@ -485,8 +494,9 @@ fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Si
     before.iter().zip(now).map(|(before, now)| before.iter().zip(now).map(since).collect()).collect()
 }
 
-/// Combines finished replications, each with its index, into results without checks.
-fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
+/// Combines finished replications, each with its index, into results without checks. The incidents that
+/// made a check fail come first.
+fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>, assessment: &assessment::Assessment) -> Results {
     let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
     let layout = Layout::of(scenario);
     let digest = Digest::combine(finished.iter().map(|run| run.digest));
@@ -509,7 +519,9 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
             .count()
     };
     let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(indexed, found)| {
-        let incidents = metrics::explain(&layout, indexed.1, found.to_vec());
+        let mut found = found.to_vec();
+        metrics::failed_checks::put_first(scenario, assessment, &mut found);
+        let incidents = metrics::explain(&layout, indexed.1, found);
         (metrics::triggers::attributions(&layout, indexed, &incidents), incidents)
     });
     let (attributions, incidents) = described.unwrap_or_default();

@@ -18,16 +18,33 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster_lookup::changes(fleet.desired)).collect();
     let mut sentences: Vec<String> = resized.iter().take(LISTED_MAX).map(|fleet| size(fleet, results)).collect();
     sentences.extend(rest(resized.len(), LISTED_MAX, "service", "scaled"));
+    sentences.extend(decisions(results, &["autoscaler flapping"]));
     sentences.extend(operator_actions(results));
     sentences.extend(gitops(results));
     sentences.extend(control_plane(results));
     sentences.extend(sold_out(results));
     sentences.extend(slow_provider(results));
     sentences.extend(leaderless(results));
+    sentences.extend(decisions(results, &["higher term", "needless election", "failed elections"]));
     sentences.extend(unschedulable(results));
     sentences.extend(stalled_pods(results));
     sentences.extend(healing(&cluster_lookup::healing_outcomes(results)));
     sentences.extend(cost(results));
+    sentences
+}
+
+/// Describes the first recorded decision of each of these `kinds`, unless it is the root cause of the worst incident.
+pub(super) fn decisions(results: &Results, kinds: &[&str]) -> Vec<String> {
+    let root = results.troubles.first().and_then(|incident| incident.why.chain.last());
+    let rows = results.entries("decisions", ["kind", "decision", "settings"]);
+
+    let mut sentences = Vec::new();
+    for kind in kinds.iter().filter(|kind| root.is_none_or(|root| root.kind != **kind)) {
+        if let Some([_, decision, settings]) = rows.iter().find(|[other, ..]| other == kind) {
+            let colon = if settings.is_empty() { "" } else { ": " };
+            sentences.push(format!("{}{}{colon}{settings}.", format::capitalised(decision), in_first(results)));
+        }
+    }
     sentences
 }
 

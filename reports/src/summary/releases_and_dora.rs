@@ -27,7 +27,8 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let pipelines = pipelines.map(|pushes| pipeline(results, &pushes.metric.subject, pushes.value));
     let releases = release_lookup::releases(results);
     let more = rest(releases.len(), RELEASES_MAX, "release", "attempted");
-    pipelines.chain(releases.iter().take(RELEASES_MAX).map(outcome)).chain(more).collect()
+    let starved = super::cluster::decisions(results, &["canary without traffic"]);
+    pipelines.chain(releases.iter().take(RELEASES_MAX).map(outcome)).chain(more).chain(starved).collect()
 }
 
 /// Describes a release's outcome: "shop v2: rolled back (error rate), 217 requests affected; detected after 62 s."

@@ -1,7 +1,8 @@
 //! Describes the root cause of an incident and its effects, each with the measurements that support it.
 
+use sim_core::metric;
 use sim_core::order::Order;
-use sim_core::results::Results;
+use sim_core::results::{Results, Verdict};
 use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
 
 use super::incident::Fact;
@@ -48,7 +49,9 @@ fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
 /// Summarises the `causes` table: "first cause of failed or slow requests: error at stock (97%)".
 pub(super) fn first_causes(results: &Results) -> Option<String> {
     let mut causes: Vec<(String, f64)> = Vec::new();
+    let ignores_slow = fails_only_availability(results);
     for [cause, at, failed, late] in results.entries("causes", ["cause", "at", "failed", "late"]) {
+        let late = if ignores_slow { "0" } else { late };
         let name = format!("{} at {at}", format::cause(cause));
         let count: f64 = [failed, late].iter().filter_map(|count| count.parse::<f64>().ok()).sum();
         match causes.iter_mut().find(|(known, _)| *known == name) {
@@ -58,10 +61,21 @@ pub(super) fn first_causes(results: &Results) -> Option<String> {
     }
     causes.order_by(|a, b| b.1.total_cmp(&a.1));
     let all: f64 = causes.iter().map(|(_, count)| count).sum();
-    let main = causes.iter().take(LISTED_MAX).filter(|(_, count)| *count >= 0.05 * all);
+    let main = causes.iter().take(LISTED_MAX).filter(|(_, count)| *count > 0.0 && *count >= 0.05 * all);
     let main: Vec<String> = main.map(|(name, count)| format!("{name} ({})", percent(count / all))).collect();
     let scope = in_first(results);
-    (!main.is_empty()).then(|| format!("first cause of failed or slow requests{scope}: {}", main.join(", ")))
+    let which = if ignores_slow { "failed" } else { "failed or slow" };
+    (!main.is_empty()).then(|| format!("first cause of {which} requests{scope}: {}", main.join(", ")))
+}
+
+/// Whether some check does not pass, and no such check counts slow requests.
+pub(super) fn fails_only_availability(results: &Results) -> bool {
+    let mut unmet = results.checks.iter().filter(|check| check.verdict != Verdict::Pass).peekable();
+    unmet.peek().is_some()
+        && unmet.all(|check| {
+            let metrics = [metric::ERROR_RATE, metric::OK_SHARE, metric::AVAILABILITY];
+            matches!(check.slo(), Some((_, ""))) || metrics.iter().any(|name| check.figure.ends_with(name))
+        })
 }
 
 /// Describes a cause with its evidence: "stock is saturated from 0:02:00: load 2,480 req/s, capacity 1,600 req/s".

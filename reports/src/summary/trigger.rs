@@ -34,7 +34,10 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let name = |event: &Event| event.description.clone();
     let caveat = if found.status == Status::Inferred { " (inferred)" } else { " (inferred, could not be tested)" };
     let began = results.troubles[index].from_s.unwrap_or(0.0);
-    let is_late = |event: &Event| event.path.starts_with("faults") && event.at_s > began + LATE_S;
+    // The incident began at some time within its first sampling interval.
+    let times = results.series.iter().flat_map(|series| &series.groups).take(1).flat_map(|group| &group.t_s);
+    let latest = times.copied().find(|end| *end > began).unwrap_or(began).max(began + LATE_S);
+    let is_late = |event: &Event| event.path.starts_with("faults") && event.at_s > latest;
     let suspects = match found.with_role(Role::Suspect).all(is_late) {
         true => list("Began before", Role::Suspect, &name, ", which may have made it worse, but did not start it"),
         false => list(PRECEDED_BY, Role::Suspect, &name, caveat),

@@ -9,14 +9,16 @@ use sim_core::results::Table;
 
 use super::Replication;
 
-/// The calls per second and the error rate of each caller and callee pair. `None` if no service or component makes
-/// calls.
+/// The calls per second and the error rate of each caller and callee pair. `None` if only workloads make calls, and
+/// there is no component.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let mut edges: BTreeMap<Site, Calls> = BTreeMap::new();
     for (site, calls) in layout.sites.iter().zip(&replication.measure.sites) {
         edges.entry(*site).or_default().merge(calls);
     }
-    if !edges.keys().any(|site| matches!(site.caller, Caller::Service(_) | Caller::Component(_))) {
+    if layout.scenario.components.is_empty()
+        && !edges.keys().any(|site| matches!(site.caller, Caller::Service(_) | Caller::Component(_)))
+    {
         return None;
     }
     let seconds = replication.measure.measured(replication.end).as_secs_f64();
@@ -50,7 +52,9 @@ pub(super) fn component_uses(scenario: &Scenario) -> Option<Table> {
                 }
             });
         }
-        rows.extend(used.into_iter().map(|component| vec![name.clone(), component.to_owned()]));
+        rows.extend(used.into_iter().map(|component| {
+            vec![name.clone(), component.to_owned(), scenario.components[component].name().to_owned()]
+        }));
     }
-    (!rows.is_empty()).then(|| Table::new("component_uses", "service,component", rows))
+    (!rows.is_empty()).then(|| Table::new("component_uses", "service,component,type", rows))
 }

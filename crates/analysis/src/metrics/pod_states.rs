@@ -1,6 +1,7 @@
 //! The actual state of the pods of each service, zone and node over time, for the table `pod_states`.
 //!
-//! The states are sampled, so a pod that crashes and returns between two samples does not appear as down.
+//! The states are sampled, and the worst state between two samples is kept too. A pod that is down for less than
+//! the [polling interval](PodHistory::poll_interval) can be missed.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +9,14 @@ use gameday_spec::layout::Layout;
 use models::cluster::PodState;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::world::World;
+use sim_core::order::Order;
 use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
 
 /// The maximum number of samples in a run.
 const SAMPLES_MAX: u64 = 360;
+/// The maximum number of times that a run pauses to ask whether a pod has stopped.
+const POLLS_MAX: u64 = 2_000_000;
 
 /// A service, zone or node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,10 +43,14 @@ struct Counts {
 /// The samples so far. Only the changes are kept.
 #[derive(Default)]
 pub(crate) struct PodHistory {
-    /// The replica set, place and state of each pod at the latest sample, and the place and state of each node.
+    /// The replica set, place and state of each pod when they were last counted, and the place and state of each node.
     pods: Vec<(usize, Option<Place>, PodState)>,
     nodes: Vec<(Place, &'static str)>,
+    current: BTreeMap<Holder, Counts>,
+    /// The counts at the latest sample.
     latest: BTreeMap<Holder, Counts>,
+    /// The state with the most pods down since the latest sample.
+    worst: BTreeMap<Holder, (Time, Counts)>,
     changes: Vec<(Time, Holder, Counts)>,
 }
 
@@ -53,7 +61,40 @@ impl PodHistory {
         SimDuration::from_nanos(step * layout.scenario.duration.as_nanos().div_ceil(step * SAMPLES_MAX).max(1))
     }
 
+    /// The time between two checks for disruptions: 1 s, or 16 s in a run of a year.
+    pub(crate) fn poll_interval(layout: &Layout<'_>) -> SimDuration {
+        SimDuration::from_secs((layout.scenario.duration / POLLS_MAX).as_secs_f64() as u64 + 1)
+    }
+
+    /// Remembers the states in which more pods are down than at any time since the latest sample.
+    pub(crate) fn keep_if_worse(&mut self, layout: &Layout<'_>, world: &World, now: Time) {
+        self.count(layout, world);
+        for (holder, counts) in &self.current {
+            let known = self.worst.get(holder).map(|(_, worst)| worst).or(self.latest.get(holder));
+            if counts.down > known.map_or(0, |known| known.down) {
+                self.worst.insert(*holder, (now, *counts));
+            }
+        }
+    }
+
     pub(crate) fn sample(&mut self, layout: &Layout<'_>, world: &World, now: Time) {
+        self.count(layout, world);
+        let first = self.changes.len();
+        for (holder, counts) in &self.current {
+            let mut before = self.latest.insert(*holder, *counts);
+            if let Some((time, worst)) = self.worst.remove(holder).filter(|(_, worst)| worst.down > counts.down) {
+                self.changes.push((time, *holder, worst));
+                before = Some(worst);
+            }
+            if before != Some(*counts) {
+                self.changes.push((now, *holder, *counts));
+            }
+        }
+        self.changes[first..].order_by_key(|(time, ..)| *time);
+    }
+
+    /// Updates `current`.
+    fn count(&mut self, layout: &Layout<'_>, world: &World) {
         let pods = || {
             world.placed_pods().map(|(set, _, place, state)| {
                 (usize::from(set.0), place, if state == PodState::Queueing { PodState::Ready } else { state })
@@ -64,7 +105,7 @@ impl PodHistory {
             return;
         }
         (self.pods, self.nodes) = (pods().collect(), world.node_states().collect());
-        let mut counts: BTreeMap<_, _> = self.latest.keys().map(|holder| (*holder, Counts::default())).collect();
+        let mut counts: BTreeMap<_, _> = self.current.keys().map(|holder| (*holder, Counts::default())).collect();
         for &(place, state) in &self.nodes {
             counts.entry(Holder::Node(place.region.0, place.zone.0, place.node)).or_default().node = state;
         }
@@ -85,9 +126,7 @@ impl PodHistory {
             add(counts.entry(Holder::Zone(place.region.0, place.zone.0)).or_default());
             counts.get_mut(&Holder::Node(place.region.0, place.zone.0, place.node)).into_iter().for_each(add);
         }
-        let changed = counts.iter().filter(|(holder, own)| self.latest.get(holder) != Some(own));
-        self.changes.extend(changed.map(|(holder, own)| (now, *holder, *own)));
-        self.latest = counts;
+        self.current = counts;
     }
 
     /// A row for each change. `node_name` gives the name of a node in the results.

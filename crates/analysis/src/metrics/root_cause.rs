@@ -18,12 +18,14 @@
 //! | `mechanisms` | Does a controller or a client act on a wrong view, or does a migration hold up queries? |
 //! | `settings` | Which setting let the event do harm? |
 //! | `resource_holders` | Which service holds the connections or nodes that others lack? |
+//! | `controllers`, `autoscaling` | Which decision of an autoscaler, a Raft member or a rollout was late or harmful? |
 //!
 //! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
 //! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
 //! from measurements and settings. Only that of lost writes or stale reads also uses the injected faults.
 //! docs/reference/causes.md lists the kinds of cause.
 
+mod autoscaling;
 mod availability;
 mod baseline;
 mod caches;
@@ -34,6 +36,7 @@ mod cold_start;
 mod components;
 mod connections;
 mod containers;
+mod controllers;
 mod cpu;
 mod evidence;
 mod failed_or_slow_calls;
@@ -55,6 +58,7 @@ use std::ops::Range;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::causes::{BadRequests, StepCauses};
+use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::topology::Topology;
 use gameday_spec::layout::{Caller, Layout};
 use models::chaos::Named;
@@ -69,6 +73,7 @@ use sim_core::root_cause::Why;
 
 use self::call_graph::SitePlace;
 pub(super) use self::call_graph::lease_store;
+pub(super) use self::controllers::traffic_label;
 pub(super) use self::resource_holders::{PREEMPTION, grown_connection_holders};
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
@@ -108,11 +113,13 @@ pub fn explain(
             tracing::debug!(rank, limit = EXPLAINED, "not explained: too many worse incidents");
             continue;
         }
-        let analysis = Analysis::new(layout, &topology, &places, replication, incident);
-        let (why, _) = match incident.harm() {
+        let mut analysis = Analysis::new(layout, &topology, &places, replication, incident);
+        let (mut why, _) = match incident.harm() {
             Harm::Requests => analysis.explain_requests(incident),
-            _ => non_request_harm::explain(analysis, replication, incident),
+            _ => non_request_harm::explain(&mut analysis, replication, incident),
         };
+        analysis.show_whole_rise(&mut why.chain);
+        analysis.add_decisions(&mut why.chain, incident);
         for (depth, cause) in why.chain.iter().enumerate() {
             tracing::debug!(depth, rule = cause.kind, is_certain = cause.is_certain, "final chain: {}", cause.claim);
         }
@@ -214,7 +221,7 @@ impl<'a> Analysis<'a> {
 
     /// Explains an incident of failed or slow requests. Returns the causal chain and the service or component at its
     /// root.
-    fn explain_requests(mut self, incident: &DegradedPeriod) -> (Why, Option<Part>) {
+    fn explain_requests(&mut self, incident: &DegradedPeriod) -> (Why, Option<Part>) {
         let until_s = self.leave_out_throttling();
         let scenario = self.layout.scenario;
         let workload = (incident.kind == "workload").then(|| self.layout.workload(&incident.subject));
@@ -225,8 +232,14 @@ impl<'a> Analysis<'a> {
             let is_pooled = pooled.binary_search(&usize::from(source.0)).is_ok();
             is_pooled || Some(*source) == workload || Some(usize::from(from.0)) == region
         });
-        // Count only failed requests, unless the incident also includes slow responses.
-        let count = |bad: &BadRequests| if incident.late == 0 { bad.failed as f64 } else { bad.all() };
+        // Slow responses do not explain why an availability SLO was missed.
+        let objective = workload.map(|id| self.measure.slow[usize::from(id.0)].objective);
+        let budget = objective
+            .filter(|objective| objective.slow_budget == SlowBudget::Unstated)
+            .and_then(|objective| objective.failure_budget);
+        let is_about_failures =
+            incident.late == 0 || budget.is_some_and(|budget| incident.failed as f64 > budget * incident.ended as f64);
+        let count = |bad: &BadRequests| if is_about_failures { bad.failed as f64 } else { bad.all() };
         let met = links(affected.map(|((cause, _), bad)| (Some(*cause), count(bad))));
         let (why, root) = self.explain_links(met, workload, &triggers::reached(self.layout, self.topology, incident));
         (Why { until_s: until_s.filter(|_| root.is_some()), ..why }, root)

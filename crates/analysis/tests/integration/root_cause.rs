@@ -151,7 +151,7 @@ const KNOWN: &[(&str, &str)] = &[
     ),
     (
         r#"LoseMembers @ component: "config", count: 2 | call=Use(of: "config", to: "put") | services.shop.workers=None"#,
-        "wait at config",
+        "wait at config < no quorum at config",
     ),
     (
         r#"Flush("pages") @  | warm_up=40s | workloads.buyers.keys.keys=500 | services.database.queue=2 | services.database.endpoints.read=[Sleep("150ms")]"#,

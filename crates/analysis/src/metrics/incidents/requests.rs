@@ -254,7 +254,10 @@ impl<'a> Stream<'a> {
         let lasted = self.seconds(steps);
         let all = self.meter.steps.iter().map(|step| step.begun).sum::<u64>() as f64;
         let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
-        let is_deep = count.rate() >= OF_PERIOD.0 && lasted >= OF_PERIOD.1;
+        // A burst is judged as if it filled one interval of the minimum duration, however it was sampled.
+        let is_burst = lasted < OF_PERIOD.1 || lasted <= self.two_steps();
+        let depth = if is_burst { count.rate() * lasted / OF_PERIOD.1 } else { count.rate() };
+        let is_deep = depth >= OF_PERIOD.0;
         let is_outage = count.rate() >= OUTAGE.0 && count.bad >= OUTAGE.1 && lasted >= OUTAGE.2;
         let is_incident = is_outage || (count.bad >= FEW && (is_wide || is_deep));
         tracing::debug!(

@@ -43,14 +43,16 @@ impl Analysis<'_> {
         let is_pending = self.unschedulable(id).is_some_and(|cause| chain.push(cause, at));
         let is_pending = self.stall(id).is_some_and(|cause| chain.push(cause, at)) || is_pending;
         let down = self.replicas(id, |states| states.down);
+        let ejected = self.replicas(id, |states| states.ejected);
+        let lost = self.replicas(id, |states| states.lost);
         let is_main = |count: f64| count > down;
         let is_explained = is_main(self.replicas(id, |states| states.paused))
             && self.extend_at(chain, Kind::Paused, at)
-            || is_main(self.replicas(id, |states| states.ejected)) && self.explain_ejection(chain, id)
+            || is_main(ejected) && ejected >= lost && self.explain_ejection(chain, id)
             || is_main(self.replicas(id, |states| states.unready)) && self.explain_readiness(chain, id)
             || self.explain_container(chain, id)
             || self.explain_terminations(chain, id)
-            || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
+            || is_main(lost) && self.explain_lost_nodes(chain, id)
             || self.explain_reset_replicas(chain, id)
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);

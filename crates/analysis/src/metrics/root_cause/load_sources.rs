@@ -24,6 +24,10 @@ use crate::metrics::component_readings::over_time;
 
 /// A backlog must have at least this many messages to be blamed for a rise in calls.
 const BACKLOG_MIN: f64 = 10.0;
+/// The peak of the traffic is the highest mean of this many equal parts of an incident.
+const PEAK_BLOCKS: usize = 16;
+/// A part is higher only if it is so by this many standard deviations of its request count.
+const PEAK_SIGMAS: f64 = 4.0;
 
 impl Analysis<'_> {
     /// Extends `chain` with the source of a rise in attempts through the call `sites`. Returns false if none is found.
@@ -85,6 +89,21 @@ impl Analysis<'_> {
         // Keep the root cause's location at the overloaded service or component, because a location (`Part`) cannot be
         // a workload.
         chain.push(Cause { kind: kind.to_owned(), at, claim, from_s: None, is_certain: true, evidence }, chain.part())
+    }
+
+    /// Raises the evidence of a rise in traffic to the peak of the whole incident. The chain saw only its start.
+    pub(super) fn show_whole_rise(&self, chain: &mut [Cause]) {
+        let Some(Cause { at, evidence, .. }) = chain.iter_mut().find(|cause| cause.kind == "traffic") else { return };
+        let [Evidence::Changed { during, .. }] = &mut evidence[..] else { return };
+
+        let steps = &self.measure.workloads[usize::from(self.layout.workload(at).0)].steps[self.during.clone()];
+        for block in steps.rchunks_exact(steps.len().div_ceil(PEAK_BLOCKS).max(1)) {
+            let requests = block.iter().map(|step| step.begun as f64).sum::<f64>();
+            let seconds = block.iter().map(|step| step.length.as_secs_f64()).sum::<f64>();
+            if requests - PEAK_SIGMAS * requests.sqrt() > *during * seconds {
+                *during = requests / seconds;
+            }
+        }
     }
 
     /// Extends `chain` with the reason why a service makes more calls than before, although it receives no more

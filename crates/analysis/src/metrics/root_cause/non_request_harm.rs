@@ -36,8 +36,9 @@ const PEAK_STEPS: usize = 2;
 /// if no cause was found.
 type Chain = (Why, Option<Part>);
 
-/// Returns the causal chain of `incident`, and the part of the system where its root cause lies.
-pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, incident: &DegradedPeriod) -> Chain {
+/// Returns the causal chain of `incident`, and the part of the system where its root cause lies. Narrows
+/// `analysis` to the period that the chain explains.
+pub(super) fn explain(analysis: &mut Analysis<'_>, replication: &Replication, incident: &DegradedPeriod) -> Chain {
     let layout = analysis.layout;
     let steps = analysis.measure.run.steps.len();
     if steps == 0 {

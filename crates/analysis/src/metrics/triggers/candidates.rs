@@ -11,23 +11,27 @@ use models::requests::workload::WorkloadId;
 use models::rollout::Phase;
 use models::self_healing::{Affected, Cause, Recovery};
 use models::service::ServiceId;
+use models::spec::Arrivals;
 use sim_core::harm::Harm;
+use sim_core::root_cause::Evidence;
 use sim_core::trigger::Event;
 use sim_core::{SimDuration, Time};
 
 use super::harm_mechanism::{self, Fit, Mechanism};
 use super::search_scope::{Involvement, Scope};
 use super::{injection_event, pushes_event, release_event, surges};
+use crate::metrics::decisions::flapping;
 use crate::metrics::gitops;
 use crate::metrics::incidents::requests::step_counts;
+use crate::metrics::root_cause::traffic_label;
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
 /// A candidate trigger scores this many points if its symptoms match the incident, and the same again if it is severe.
 /// For comparison, being recent is worth 1 point.
 const FIT_POINTS: u8 = 2;
-/// A traffic surge defined in the scenario is measured up to this many sampling intervals after the incident starts.
-const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
+/// A traffic surge defined in the scenario is measured up to this many seconds after the first harm.
+const SURGE_LOOKAHEAD_S: f64 = 10.0;
 /// A loss of replicas is attributed to an event if it shows within this many sampling intervals of the event.
 const REPLICA_LOSS_STEPS: usize = 3;
 /// A service counts as having lost replicas only if its mean running count drops by more than this amount.
@@ -69,7 +73,7 @@ pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     ranking.add_faults(harmless);
     ranking.add_actions();
     (0..scope.layout.releases.len()).for_each(|index| ranking.add_release(index));
-    ranking.add_scale_ins();
+    ranking.add_scalings();
     ranking.add_reverts();
     ranking.add_dns_expiry();
     (0..scope.layout.scenario.workloads.len()).for_each(|index| ranking.add_traffic(index));
@@ -98,7 +102,7 @@ impl Ranking<'_> {
         let Candidate { precedence, begun, ended, place, fit } = candidate;
         let scope = self.scope;
         let since = scope.since;
-        let until = scope.onset + scope.step;
+        let until = scope.until();
         // The end of an event can also start an incident, as when a paused consumer resumes.
         let is_recent = begun < until && (begun >= since || ended.is_some_and(|ended| (since..until).contains(&ended)));
         let lingers = if scope.incident.harm() == Harm::Requests { 0.0 } else { LINGERS };
@@ -112,10 +116,12 @@ impl Ranking<'_> {
             Involvement::Near => fit.explains && fit.is_severe && is_earlier,
             _ => fit.explains && (is_earlier || (is_later && begun <= scope.incident.worst.1)),
         };
+        let just_before = scope.first_harm - scope.lead..=scope.first_harm;
+        let is_just_before = just_before.contains(&begun) || ended.is_some_and(|ended| just_before.contains(&ended));
         let score = place as u8
             + FIT_POINTS * u8::from(fit.explains)
             + FIT_POINTS * u8::from(fit.is_severe)
-            + u8::from(is_recent);
+            + u8::from(is_just_before);
         tracing::debug!(
             score,
             ?place,
@@ -127,7 +133,8 @@ impl Ranking<'_> {
             if is_plausible { "is plausible" } else { "rejected" },
             event().description
         );
-        let rank = (score, precedence, begun.min(scope.onset));
+        // Of equal candidates, the last one before the first harm wins, or else the first one after it.
+        let rank = (score, precedence, if begun <= scope.first_harm { begun } else { -begun });
         if is_plausible && self.best.as_ref().is_none_or(|(best, _)| rank >= *best) {
             self.best = Some((rank, event()));
         }
@@ -159,7 +166,7 @@ impl Ranking<'_> {
         let begun = at.as_secs_f64();
         // Skip injections far from the incident early, because a long run can have thousands.
         let is_long_over = ended.is_some_and(|ended| ended.as_secs_f64() < scope.since - LINGERS);
-        if is_long_over || begun > 2.0 * scope.onset + scope.step - scope.since {
+        if is_long_over || begun > scope.until() + scope.onset - scope.since {
             return;
         }
         let spec = &scope.context.specs[index];
@@ -194,7 +201,7 @@ impl Ranking<'_> {
             return;
         }
         let log = scope.replication.measure.releases.log.iter();
-        let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.onset + scope.step);
+        let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.until());
         // `latest` describes the release's latest rollout as (start time, time of its last phase change, whether that
         // phase is final, time at which the version was rolled back or replaced).
         let mut latest: Option<(Time, Time, bool, Option<Time>)> = None;
@@ -219,7 +226,7 @@ impl Ranking<'_> {
         defects.explains |= is_blocked;
         let event = self.release_event(index, began);
         let precedence = Precedence::Fault;
-        let begun = changed.as_secs_f64();
+        let begun = changed.as_secs_f64().min(scope.first_harm).max(began.as_secs_f64());
         self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
             event.clone()
         });
@@ -259,19 +266,30 @@ impl Ranking<'_> {
         event
     }
 
-    fn add_scale_ins(&mut self) {
+    fn add_scalings(&mut self) {
         let scope = self.scope;
         let layout = self.scope.layout;
-        for (at, scaling) in
-            scope.replication.measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.to < scaling.from)
-        {
+        // Unless new pods refuse connections, a scale-out is a response to an incident and not its trigger.
+        let root = scope.incident.why.chain.iter().rfind(|cause| cause.kind != flapping::KIND);
+        let refuses_connections = root.is_some_and(|cause| cause.kind == Kind::Refused.label());
+
+        for (at, scaling) in &scope.replication.measure.cluster.scalings.0 {
             let pods = &layout.pods[usize::from(scaling.replica_set.0)];
             let begun = at.as_secs_f64();
             let place = scope.place(Part::Service(pods.service));
-            let fit = Mechanism::Churn.fit(scope, place, &[pods.service], begun);
+            let (mechanism, direction) = if scaling.to < scaling.from {
+                (Mechanism::Churn, "in")
+            } else if refuses_connections {
+                (Mechanism::ScaleOut, "out")
+            } else {
+                continue;
+            };
+
+            let fit = mechanism.fit(scope, place, &[pods.service], begun);
             self.add(Candidate { precedence: Precedence::Background, begun, ended: Some(begun), place, fit }, &|| {
                 let service = layout.caller(Caller::Service(pods.service));
-                let description = format!("scale-in of {} from {} to {} replicas", pods.name, scaling.from, scaling.to);
+                let description =
+                    format!("scale-{direction} of {} from {} to {} replicas", pods.name, scaling.from, scaling.to);
                 Event::new(description, format!("services.{}.autoscaler", key(service)), None, begun)
             });
         }
@@ -328,8 +346,8 @@ impl Ranking<'_> {
         }
     }
 
-    /// Adds candidate triggers for a workload: a sudden rise in its measured traffic or, failing that, the increases
-    /// that its settings define.
+    /// Adds candidate triggers for a workload: the increases that its settings define or, if none of them is under way,
+    /// a sudden rise in its measured traffic.
     fn add_traffic(&mut self, index: usize) {
         let scope = self.scope;
         let scenario = self.scope.layout.scenario;
@@ -338,7 +356,10 @@ impl Ranking<'_> {
         if workload.clients.is_some() {
             return;
         }
-        let is_root = scope.incident.why.chain.last().is_some_and(|root| root.at == *name);
+        let is_rise =
+            |evidence: &Evidence| matches!(evidence, Evidence::Changed { what, .. } if *what == traffic_label(name));
+        let is_root =
+            scope.incident.why.chain.last().is_some_and(|root| root.at == *name || root.evidence.iter().any(is_rise));
         let place = if is_root {
             Involvement::Root
         } else {
@@ -352,16 +373,23 @@ impl Ranking<'_> {
             let place = if fit.explains { place } else { place.min(Involvement::Near) };
             Candidate { precedence: Precedence::Background, begun, ended, place, fit }
         };
+
+        let mut is_under_way = false;
+        for surge in surges::for_workload(workload, scenario.duration) {
+            let [from, to] = [surge.from, surge.to].map(SimDuration::as_secs_f64);
+            let until = SimDuration::from_secs_f64(scope.first_harm.max(from) + SURGE_LOOKAHEAD_S);
+            let rates = surge.rates(workload, until).unwrap_or((0.0, 1.0));
+            self.add(candidate(from, Some(to), rates), &|| surge.event(scenario, index));
+            is_under_way |= from < scope.until() && to >= scope.since;
+        }
+
+        if is_under_way && !matches!(workload.arrivals, Arrivals::Bursty(_)) {
+            return;
+        }
         let steps = step_counts(&scope.replication.measure.workloads[index]);
         if let Some((by, rates)) = surges::measured(&steps, scope.since, scope.onset) {
             let event = || surges::event(scenario, index, surges::describe(rates), by);
-            return self.add(candidate((by - scope.step).min(scope.onset), None, rates), &event);
-        }
-        for surge in surges::for_workload(workload, scenario.duration) {
-            let until = SimDuration::from_secs_f64(scope.onset + SURGE_LOOKAHEAD_STEPS * scope.step);
-            let rates = surge.rates(workload, until).unwrap_or((0.0, 1.0));
-            let candidate = candidate(surge.from.as_secs_f64(), Some(surge.to.as_secs_f64()), rates);
-            self.add(candidate, &|| surge.event(scenario, index));
+            self.add(candidate((by - scope.step).min(scope.onset), None, rates), &event);
         }
     }
 }

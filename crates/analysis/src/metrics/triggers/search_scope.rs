@@ -50,7 +50,12 @@ pub(super) struct Scope<'a> {
     /// The start of the incident and the length of a sampling interval, in seconds.
     pub(super) onset: f64,
     pub(super) step: f64,
-    /// A candidate trigger counts as recent if it occurred at or after this time, in seconds.
+    /// The exact time at which the incident's main symptom first harmed a request. Without such requests, it is the end
+    /// of the incident's first sampling interval.
+    pub(super) first_harm: f64,
+    /// The longest time from an event to its first harm, in seconds. It does not depend on the sampling interval.
+    pub(super) lead: f64,
+    /// A candidate trigger is considered if it occurred at or after this time, in seconds.
     pub(super) since: f64,
     /// For each service, whether the affected clients depend on it.
     pub(super) reached: Vec<bool>,
@@ -66,20 +71,61 @@ impl<'a> Scope<'a> {
         let onset = incident.from_s.unwrap_or(start);
         // Look for triggers before the onset too, because a request waits before it fails and some effects take time to
         // show.
-        let delay = (DELAY_PAUSES * PAUSE.0 * (replication.end.as_secs_f64() - start))
-            .min(DELAY_PAUSES * PAUSE.1)
-            .max(DELAY_PAUSES * step);
-        let since = onset - incident.limit_s.max(0.0) - delay;
+        let delay = (DELAY_PAUSES * PAUSE.0 * (replication.end.as_secs_f64() - start)).min(DELAY_PAUSES * PAUSE.1);
+        let lead = incident.limit_s.max(0.0) + delay;
+        let since = onset - incident.limit_s.max(0.0) - delay.max(DELAY_PAUSES * step);
+        let first_harm = onset + step;
         let reached = reached(layout, &context.topology, incident);
         let (places, symptoms) = Default::default();
-        let mut scope = Scope { context, layout, replication, incident, onset, step, since, reached, places, symptoms };
+        let mut scope = Scope {
+            context,
+            layout,
+            replication,
+            incident,
+            onset,
+            step,
+            first_harm,
+            lead,
+            since,
+            reached,
+            places,
+            symptoms,
+        };
         match incident.harm() {
             Harm::Requests => scope.mark_affected(),
             _ => scope.mark_subject(),
         }
+        match scope.exact_onset() {
+            Some(at) => scope.first_harm = at,
+            None => scope.lead = first_harm - since,
+        }
         scope.mark_chain();
         scope.collect_symptoms();
         scope
+    }
+
+    /// The time at which the most frequent symptom of the incident's first bad requests first occurred.
+    fn exact_onset(&self) -> Option<f64> {
+        match self.incident.harm() {
+            Harm::Requests => {}
+            // These incidents begin at an event, not at a sample.
+            Harm::BlockedDrain | Harm::BlockedRollout => return self.incident.from_s,
+            _ => return None,
+        }
+
+        let measure = &self.replication.measure;
+        let first = measure.run.steps.partition_point(|step| step.end.as_secs_f64() <= self.onset);
+        (first..self.steps().end).find_map(|step| {
+            let bad = measure.causes[step].bad.iter();
+            let affected = bad.filter(|((_, (id, _)), _)| self.involves(self.layout.caller(Caller::Workload(*id))));
+            let ((cause, (workload, _)), _) = affected.max_by_key(|(_, bad)| bad.failed + bad.late)?;
+            measure.onsets.get(&(step, *workload, (cause.at, cause.kind))).map(|time| time.as_secs_f64())
+        })
+    }
+
+    /// The latest time at which an event can have started the incident, in seconds.
+    pub(super) fn until(&self) -> f64 {
+        self.first_harm.max(self.onset + self.step)
     }
 
     pub(super) fn place(&self, part: Part) -> Involvement {

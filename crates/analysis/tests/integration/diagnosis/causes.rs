@@ -72,11 +72,15 @@ fn diagnosis_blames_a_small_cache_for_overloading_the_service_behind_it() {
 #[test]
 fn diagnosis_reports_an_autoscaler_at_its_maximum() {
     let results = run("hpa-at-max", &[]);
-    let [overload, limit, traffic] = chain(&results) else { panic!("{:#?}", chain(&results)) };
+    let [overload, limit] = chain(&results) else { panic!("{:#?}", chain(&results)) };
     assert_eq!(overload.claim, "web is saturated");
-    assert_eq!(limit.claim, "the autoscaler of web is at its maximum of 4 replicas");
-    let [Evidence::Changed { before, during, .. }] = traffic.evidence[..] else { panic!("{traffic:#?}") };
-    assert!(traffic.at == "browsers" && (before - 20.0).abs() < 2.0 && (during - 90.0).abs() < 9.0, "{traffic:#?}");
+    assert_eq!(limit.claim, "the autoscaler of web is at its maximum");
+    assert_seen(limit, "`max` is 4");
+    let [.., Evidence::Changed { what, before, during, .. }] = &limit.evidence[..] else { panic!("{limit:#?}") };
+    assert!(
+        what == "traffic from browsers" && (before - 20.0).abs() < 2.0 && (during - 90.0).abs() < 9.0,
+        "{limit:#?}"
+    );
 }
 
 #[test]
@@ -149,7 +153,7 @@ const KNOWN: &[(&[&str], &str)] = &[
     // Cases in which the chain must find the limit that constrains capacity.
     (
         &[SURGE, r#"services.api.autoscaler=Hpa(min: 3, max: 20, cpu: "60%")"#, "nodes.general.count=2"],
-        "overload at api < unschedulable at api < traffic at users",
+        "overload at api < unschedulable at api",
     ),
     (
         &["services.api.replicas=1", r#"services.api.autoscaler=Hpa(min: 1, max: 1, cpu: "60%")"#],

@@ -4,10 +4,12 @@
 
 mod causes;
 mod confidence_intervals;
+mod controllers;
 mod generated_systems;
 mod hanging_requests;
 mod large_reports;
 mod non_request_harm;
 mod policy_and_component_pairs;
+mod sampling;
 
 use crate::support::incident_scenarios::{load, path, run};

@@ -56,7 +56,7 @@ fn the_summary_omits_the_zero_failure_count_of_a_release_that_only_slows_request
 fn diagnosis_blames_a_missing_primary_on_the_outage_of_its_lease_store() {
     for overrides in [&[][..], &["faults[0].lasts=30s"]] {
         let results = run("lease-store-outage", overrides);
-        assert_eq!(chain(worst(&results)), "no primary at db < no leader at etcd");
+        assert_eq!(chain(worst(&results)), "no primary at db < no leader at etcd < no quorum at etcd");
         assert_trigger(worst(&results), "etcd");
     }
     assert_trigger(worst(&run("lease-store-outage", &[&fault("Partition", "etcd", "90s")])), "etcd");

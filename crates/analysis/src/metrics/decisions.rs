@@ -1,0 +1,87 @@
+//! Puts the recorded decisions of controllers into words, for root causes and for the table `decisions`.
+
+pub(super) mod analyses;
+pub(super) mod elections;
+pub(super) mod flapping;
+
+use gameday_engine::measure::Measure;
+use gameday_spec::layout::Layout;
+use gameday_spec::text::{self, Outline};
+use models::cluster::ReplicaSetId;
+use models::spec::Autoscaler;
+use serde::Serialize;
+use sim_core::Time;
+use sim_core::order::Order;
+use sim_core::results::Table;
+
+/// A decision, or a series of them, and the settings behind it.
+pub(super) struct Explained {
+    pub(super) from: Time,
+    pub(super) to: Time,
+    /// The kind of cause, such as "higher term".
+    pub(super) kind: &'static str,
+    /// What the controller did.
+    pub(super) claim: String,
+    /// The settings with their values, such as "`pre_vote` is false".
+    pub(super) settings: String,
+}
+
+/// The table of flapping autoscalers, release analyses and elections. `None` if there are none.
+pub(super) fn table(layout: &Layout<'_>, measure: &Measure, end: Time) -> Option<Table> {
+    let decisions = &measure.cluster.decisions;
+    let mut all = Vec::new();
+    for set in decisions.autoscalers.keys() {
+        let name = &layout.pods[usize::from(set.0)].name;
+        all.extend(flapping::explain(layout, measure, *set).map(|found| ("autoscaler", name.clone(), found)));
+    }
+    for release in decisions.analyses.keys() {
+        let name = &layout.releases[usize::from(release.0)];
+        all.extend(
+            analyses::explain(layout, measure, *release).into_iter().map(|found| ("rollout", name.clone(), found)),
+        );
+    }
+    for group in decisions.elections.keys() {
+        let (name, _) = layout.consensus_group(*group);
+        all.extend(
+            elections::explain(layout, measure, *group, end).into_iter().map(|found| ("raft", name.clone(), found)),
+        );
+    }
+    all.order_by_key(|(.., found)| found.from);
+
+    let mut rows = Vec::new();
+    for (controller, subject, found) in all {
+        let [from, to] = [found.from, found.to].map(|time| format!("{:.3}", time.as_secs_f64()));
+        rows.push(vec![from, to, controller.to_owned(), subject, found.kind.to_owned(), found.claim, found.settings]);
+    }
+    (!rows.is_empty()).then(|| Table::new("decisions", "from_s,to_s,controller,subject,kind,decision,settings", rows))
+}
+
+/// Quotes the setting at `path` within `settings`, as in "`step` is Pods(1)".
+pub(super) fn quote(settings: &impl Serialize, path: &str) -> String {
+    match value(settings, path) {
+        Some(value) => format!("`{path}` is {value}"),
+        None => format!("`{path}` has its default"),
+    }
+}
+
+/// The value at `path` within `settings`, on one line. `None` if it is not set.
+pub(super) fn value(settings: &impl Serialize, path: &str) -> Option<String> {
+    let text = text::write("", settings);
+    let span = Outline::parse(&text).ok()?.span(path)?;
+
+    let lines = text[span].lines().map(str::trim).filter(|line| !line.ends_with(": None,"));
+    let mut value = Vec::from_iter(lines).join(" ");
+    for (from, to) in [("\"", ""), ("( ", "("), ("[ ", "["), (", )", ")"), (", ]", "]")] {
+        value = value.replace(from, to);
+    }
+    let constant = value.strip_prefix("Constant(").and_then(|rest| rest.strip_suffix(')'));
+    (value != "None").then(|| constant.unwrap_or(&value).to_owned())
+}
+
+/// The settings of the autoscaler of a replica set, as the scenario states them.
+pub(super) fn autoscaler<'a>(layout: &Layout<'a>, set: ReplicaSetId) -> &'a Autoscaler {
+    let id = layout.pods[usize::from(set.0)].service;
+    let service = &layout.scenario.services[usize::from(id.0)];
+    let group = service.groups.iter().zip(layout.pods_of(id)).find(|(_, other)| *other == set);
+    group.and_then(|(group, _)| group.autoscaler.as_ref()).unwrap_or(&service.autoscaler)
+}

@@ -1,0 +1,56 @@
+//! Says what the analysis of a release found, and which settings decided when it acted.
+
+use gameday_engine::measure::Measure;
+use gameday_spec::layout::Layout;
+use models::cluster::ReleaseId;
+use models::rollout::Phase;
+use models::rollout::analysis::{Measured, Measurement};
+
+use super::Explained;
+
+/// One explanation for each rollout of the release that was measured.
+pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, release: ReleaseId) -> Vec<Explained> {
+    let Some(changes) = measure.cluster.decisions.analyses.get(&release) else { return Vec::new() };
+    let measurements = Vec::from_iter(changes.0.iter().map(|(_, measurement)| *measurement));
+
+    let mut ends = Vec::new();
+    for (at, id, entry) in &measure.releases.log {
+        if *id == release && matches!(entry.phase, Phase::Promoted | Phase::RolledBack) {
+            ends.push(*at);
+        }
+    }
+
+    let rollout = |measurement: &Measurement| ends.partition_point(|end| *end < measurement.at);
+    let name = &layout.releases[usize::from(release.0)];
+    measurements.chunk_by(|a, b| rollout(a) == rollout(b)).map(|rounds| describe(name, rounds)).collect()
+}
+
+fn describe(release: &str, rounds: &[Measurement]) -> Explained {
+    let last = rounds[rounds.len() - 1];
+    let decisive = rounds.iter().rfind(|round| round.result != Measured::Successful).unwrap_or(&last);
+    let Measurement { result, requests, min_requests, interval, failure_limit: (limit, value), .. } = *decisive;
+    let alike = rounds.iter().filter(|round| std::mem::discriminant(&round.result) == std::mem::discriminant(&result));
+    let count = format!("{} of {} measurements", alike.count(), rounds.len());
+
+    let (kind, claim, settings) = match result {
+        Measured::Successful => {
+            ("analysis passed", format!("{release} passed {count}"), "its `checks` found no fault".to_owned())
+        }
+        Measured::Failed(_) => (
+            "analysis failed",
+            format!("{release} failed {count}"),
+            format!("`interval` is {interval}, and `{limit}` is {value}"),
+        ),
+        Measured::Inconclusive if requests < min_requests => (
+            "canary without traffic",
+            format!("the canary {release} had too few requests in {count} ({requests} in the last)"),
+            format!("`min_requests` is {min_requests}, and `interval` is {interval}"),
+        ),
+        Measured::Inconclusive => (
+            "inconclusive analysis",
+            format!("{release} had no result in {count}"),
+            "one of its `checks` had no data".to_owned(),
+        ),
+    };
+    Explained { from: rounds[0].at, to: last.at, kind, claim, settings }
+}

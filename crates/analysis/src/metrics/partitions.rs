@@ -1,0 +1,37 @@
+//! Lists the network partitions of a run, for the maps.
+
+use gameday_engine::measure::Measure;
+use gameday_spec::layout::Layout;
+use gameday_spec::schema::Target;
+use models::spec::Impact;
+use sim_core::results::Table;
+
+/// One row for each injection of a partition. `None` if there was none.
+pub fn table(layout: &Layout<'_>, measure: &Measure) -> Option<Table> {
+    let mut rows = Vec::new();
+    for record in &measure.chaos.injections {
+        let Some(fault) = layout.scenario.faults.get(usize::from(record.fault.0)) else { continue };
+        if !fault.what.properties().impacts.contains(&Impact::Partition) {
+            continue;
+        }
+
+        let target = &fault.target;
+        let [one, other] = [target, &fault.from].map(|side| side.describe().unwrap_or_else(|| "the rest".to_owned()));
+        rows.push(vec![
+            record.begun.as_secs_f64().to_string(),
+            record.ended.map(|ended| ended.as_secs_f64().to_string()).unwrap_or_default(),
+            part(target),
+            target.region.clone().unwrap_or_default(),
+            target.zone_number().map(|zone| zone.to_string()).unwrap_or_default(),
+            part(&fault.from),
+            format!("{one} is cut off from {other}"),
+        ]);
+    }
+    (!rows.is_empty()).then(|| Table::new("partitions", "from_s,to_s,part,region,zone,other_part,description", rows))
+}
+
+/// The service, component or workload that a target names, as in `services.shop`. Empty if it names none.
+fn part(target: &Target) -> String {
+    let names = [("services", &target.service), ("components", &target.component), ("workloads", &target.workload)];
+    names.into_iter().find_map(|(kind, name)| Some(format!("{kind}.{}", name.as_ref()?))).unwrap_or_default()
+}

@@ -1,0 +1,65 @@
+//! Tests that diagnoses and pod states do not depend on the sampling interval.
+
+use sim_core::results::Results;
+
+use super::controllers::simulate;
+use crate::support;
+
+/// The kind and the place of the worst incident's root cause, and the paths of its triggers.
+fn diagnosis(results: &Results) -> String {
+    let root = results.troubles.first().and_then(|incident| incident.why.chain.last());
+    let triggers = results.triggers().into_iter().take(1).flat_map(|found| found.events).map(|event| event.path);
+    format!("{:?} after {:?}", root.map(|cause| (&cause.kind, &cause.at)), Vec::from_iter(triggers))
+}
+
+#[test]
+fn built_in_scenarios_have_one_diagnosis_at_three_intervals() {
+    if support::skip_long("scenarios") {
+        return;
+    }
+    let mut differences = Vec::new();
+    for (name, _) in support::sampled_library() {
+        let mut loaded = support::load_built_in(name);
+        loaded.scenario.replications = 1;
+        let usual = support::run_shared(&loaded);
+        if usual.troubles.is_empty() {
+            continue;
+        }
+
+        let step = loaded.scenario.step();
+        for other in [step / 2, step * 2] {
+            loaded.scenario.sample_every = Some(other);
+            let found = diagnosis(&support::simulate(&loaded));
+            if found != diagnosis(&usual) {
+                differences.push(format!("{name} at {other}: {found}, not {}", diagnosis(&usual)));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{differences:#?}");
+}
+
+fn day(sample_every: &str, faults: &str) -> Results {
+    simulate(&format!(
+        r#"duration: "24h", sample_every: "{sample_every}", nodes: {{ "hosts": (count: 1, cpu: "4", memory: "8GiB") }},
+        services: {{ "vm": (endpoints: {{ "job": [Work("10ms")] }}) }},
+        workloads: {{ "probe": (to: "vm", rate: "12/min", policies: [Timeout("1s")]) }}, faults: [{faults}]"#
+    ))
+}
+
+#[test]
+fn the_first_of_two_faults_in_one_interval_is_the_trigger() {
+    let faults = r#"(name: "first", what: Errors("100%"), target: (service: "vm"), when: At("3h2min30s"), lasts: "20min"),
+        (name: "second", what: Errors("100%"), target: (service: "vm"), when: At("3h4min"), lasts: "5min")"#;
+    for interval in ["10s", "5min", "30min"] {
+        let text = reports::describe_trigger(&day(interval, faults), 0);
+        assert_eq!(text.as_deref(), Some("Preceded by: fault first (inferred)."), "{interval}");
+    }
+}
+
+#[test]
+fn an_outage_between_two_samples_is_in_the_pod_states() {
+    let results = day("1h", r#"(what: LoseNodes, when: At("3h10min"), lasts: "20s")"#);
+    let mut rows = results.entries("pod_states", ["kind", "t_s", "down"]);
+    rows.retain(|[kind, ..]| *kind == "service");
+    assert_eq!(rows, [["service", "0", "0"], ["service", "11400", "1"], ["service", "14400", "0"]]);
+}
