@@ -292,7 +292,8 @@ pub(crate) fn good_rate(before: f64, during: f64) -> String {
     if before > during { format!("{} ({} before)", percent(during), percent(before)) } else { percent(during) }
 }
 
-/// An instant as hours, minutes and seconds since the start: `1:25:10`.
+/// An instant as hours, minutes and seconds since the start: `1:25:10`. From 100 hours on, it has days:
+/// `12d 1:25:10`.
 pub(crate) fn clock(seconds: f64) -> String {
     if !seconds.is_finite() {
         return MISSING.to_owned();
@@ -304,6 +305,7 @@ pub(crate) fn clock(seconds: f64) -> String {
     let minutes = total / 60 % 60;
     let secs = total % 60;
     let fraction = if millis == 0 { String::new() } else { format!(".{millis:03}").trim_end_matches('0').to_owned() };
+    let hours = if hours < 100 { hours.to_string() } else { format!("{}d {}", hours / 24, hours % 24) };
     format!("{hours}:{minutes:02}:{secs:02}{fraction}")
 }
 

@@ -52,7 +52,8 @@ function quantity(value, unit) {
 function clock(seconds) {
   const millis = Math.round(seconds * 1000);
   const two = (length) => String(Math.floor(millis / length) % 60).padStart(2, '0');
-  return `${Math.floor(millis / 3600000)}:${two(60000)}:${two(1000)}${String((millis % 1000) / 1000).slice(1)}`;
+  const hours = Math.floor(millis / 3600000);
+  return `${hours < 100 ? hours : `${Math.floor(hours / 24)}d ${hours % 24}`}:${two(60000)}:${two(1000)}${String((millis % 1000) / 1000).slice(1)}`;
 }
 
 // Axes.
@@ -342,8 +343,8 @@ class Chart {
 
   drawAxis() {
     const { from, to, width, x } = this.view;
-    const least = (to - from) / clamp(width / TICK_ROOM, 1, 10);
-    const step = CLOCK_STEPS.find((one) => one >= least) ?? 86400 * Math.ceil(least / 86400);
+    const least = (to - from) / clamp(width / Math.max(TICK_ROOM, LETTER * (clock(Math.round(to)).length + 1)), 1, 10);
+    const step = CLOCK_STEPS.find((one) => one >= least) ?? 86400 * roundStep(Math.max(least / 86400, 1));
     this.ticks.replaceChildren(...multiples(step, from, to).flatMap((time) => [
       svg('line', { class: 'floor', x1: x(time), x2: x(time), y2: 5 }),
       svg('text', { x: Math.min(x(time), width - 2 * LETTER), y: 20, 'text-anchor': 'middle' }, step < 86400 ? clock(time) : `${time / 86400} d`),

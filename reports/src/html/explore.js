@@ -11,12 +11,15 @@ const INTERVALS_MIN = 4;
 const RUNS = ['variant', 'replication'];
 /// Kinds of subjects that have switches for the whole page.
 const SWITCHED = [...RUNS, 'service', 'workload', 'region'];
-const CLOCK = /(?<![\w:.])(\d+:[0-5]\d:[0-5]\d(?:\.\d+)?)(?!\w|:\d)/;
+const CLOCK = /(?<![\w:.])((?:\d+d )?\d+:[0-5]\d:[0-5]\d(?:\.\d+)?)(?!\w|:\d)/;
 const HINT = matchMedia('(pointer: coarse)').matches
   ? 'Tap for values, drag to zoom'
   : 'Drag to zoom, click to pin · keys: ← → + − Esc';
 
-const seconds = (text) => text.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
+function seconds(text) {
+  const [time, days = 0] = text.split('d').reverse();
+  return 86400 * days + time.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
+}
 const subjectKey = (subject) => JSON.stringify(subject);
 
 function button(text, attributes, onClick) {
@@ -246,7 +249,7 @@ function linkMoments(explorer) {
     axis.focus({ preventScroll: true });
   };
   const link = (text) => {
-    const element = html('a', { class: 'moment', href: `#t=${text}`, title: 'Show this time in the charts' }, text);
+    const element = html('a', { class: 'moment', href: `#t=${text.replace(' ', '')}`, title: 'Show this time in the charts' }, text);
     element.addEventListener('click', () => element.hash === location.hash && jump());
     return element;
   };
@@ -278,7 +281,7 @@ const mapSource = document.getElementById('map-data');
 if (mapSource) {
   const data = JSON.parse(mapSource.textContent);
   const draw = (element, moment, size) => {
-    const plan = { regions: [], parts: data.parts.map((part) => (part.kind === 'component' ? { ...part, type: 'component' } : part)) };
+    const plan = { regions: [], parts: data.parts };
     return new SystemMap(element, plan, moment, { arrange: (cards, links, gap) => arrange(cards, links, gap, size) });
   };
   const show = showTimeline(mapSource.previousElementSibling, data, { draw, Viewport, html, clock, onTime: (time) => explorer?.pin(time) });

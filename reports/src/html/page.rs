@@ -171,7 +171,7 @@ fn charts(plots: &[PagePlot], cut: usize, room: usize) -> Markup {
         @for chart in shown { (chart) }
         @if !folded.is_empty() { details { summary { (more(folded.len())) } @for chart in folded { (chart) } } }
         @if charts.len() < plots.len() { p { "See the plots folder for " (more(plots.len() - charts.len())) "." } }
-        @if cut > 0 { p { "The report has no room for " (more(cut)) ". See the plots and series folders." } }
+        @if cut > 0 { p { "The plots and series folders have the data of " (more(cut)) "." } }
     }
 }
 

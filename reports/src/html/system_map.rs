@@ -3,7 +3,7 @@
 //! The results have rates over time for each service, but only totals for each pair of caller and callee. The script
 //! therefore divides a service's calls and errors between its callers in proportion to those totals.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -72,6 +72,8 @@ fn data(results: &Results) -> Option<Value> {
     };
     let histories = pod_states::histories(results, "service");
     let ranking = Ranking::new(results);
+    let types = results.entries("component_uses", ["component", "type"]);
+    let types = BTreeMap::from_iter(types.into_iter().map(|[name, kind]| (name, kind)));
     let part = |&(kind, name): &Subject<'_>| {
         let history = histories.iter().find(|own| kind == "service" && own.name == name);
         let every = history.map_or(1, |own| (own.samples.len() * histories.len()).div_ceil(POD_CHANGES_MAX).max(1));
@@ -85,6 +87,8 @@ fn data(results: &Results) -> Option<Value> {
             "steps": Value::from_iter(used.map(|[_, component]| json!({ "to": path(("component", component)) }))),
             "calls": column((kind, name), "calls"), "ok": column((kind, name), "ok"),
             "failed": column((kind, name), "failed"), "pods": pods,
+            "type": (kind == "component").then(|| types.get(name).copied().unwrap_or(kind)),
+            "roles": (kind == "component").then(|| roles(results, name)),
         })
     };
     Some(json!({
@@ -93,6 +97,30 @@ fn data(results: &Results) -> Option<Value> {
         "parts": Value::from_iter(subjects.iter().map(part)),
         "links": Value::from_iter(links),
         "marks": marks(results, &ranking),
+        "partitions": partitions(results),
+    }))
+}
+
+/// Each change in the role of a Raft store's members, as its time, the member's name and the new role.
+fn roles(results: &Results, store: &str) -> Value {
+    let prefix = format!("{store} member ");
+    let mut current = BTreeMap::new();
+    let mut changes = Vec::new();
+    for [time, member, role] in results.entries("members", ["t_s", "member", "role"]) {
+        if let Some(member) = member.strip_prefix(&prefix)
+            && current.insert(member, role) != Some(role)
+        {
+            changes.push(json!([time.parse::<f64>().ok(), member, role]));
+        }
+    }
+    Value::from(changes)
+}
+
+fn partitions(results: &Results) -> Value {
+    let rows = results.entries("partitions", ["from_s", "to_s", "part", "other_part", "description"]);
+    Value::from_iter(rows.into_iter().take(PERIODS_MAX).map(|[from, to, part, other_part, description]| {
+        let [from, to] = [from, to].map(|text| text.parse().unwrap_or(results.simulated_seconds));
+        json!({ "from": from, "to": to, "part": part, "other_part": other_part, "description": description })
     }))
 }
 

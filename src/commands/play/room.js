@@ -31,6 +31,7 @@ function enriched(moment, plan, peak) {
     bad: Math.min(sum(moment.setbacks, (one) => one.rate) / ended, 1),
     peak: Math.max(peak, ...moment.links.map((link) => link.attempts)),
     inForce: inForce.map(({ name }) => name),
+    struck: inForce.filter(({ settings }) => settings?.what && settings.target.component).map(({ settings }) => `components.${settings.target.component}`),
     lost: inForce.map(({ settings }) => settings ?? {}).filter(isLoss).map(({ target }) => target),
   };
 }

@@ -11,6 +11,8 @@ use gameday_engine::measure::{Calls, Measure};
 use gameday_spec::layout::{Caller, Layout};
 use gameday_spec::schema::{Scenario, Service, Step, walk};
 use gameday_spec::text::{Outline, key};
+use models::consensus::ConsensusGroupId;
+use models::raft::Role;
 use models::requests::attribution::Part;
 use models::world::World;
 use serde_json::{Value, json};
@@ -90,6 +92,8 @@ impl Session {
             "p99": (recent.latency.count() > 0).then(|| recent.latency.quantile(0.99) as f64 / 1e6),
             "loads": loads.collect::<BTreeMap<_, _>>(),
             "pods": pods(layout, sim.world()),
+            "members": members(layout, sim.world()),
+            "partitions": partitions(layout, measure),
             "strikes": injections(layout, measure),
             "alerts": monitor.as_ref().map(|monitor| monitor.firing()).unwrap_or_default(),
             "journal": journal[journal.len().saturating_sub(JOURNAL_MAX)..],
@@ -204,6 +208,25 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
     }
     let row = |((service, zone), states)| json!({ "of": path_of(layout, Part::Service(service)), "zone": zone, "states": states });
     rows.into_iter().map(row).collect()
+}
+
+/// The role of each member of each Raft store.
+fn members(layout: &Layout<'_>, world: &World) -> Value {
+    let mut all = BTreeMap::new();
+    for (id, group) in world.consensus_groups() {
+        if let ConsensusGroupId::Component(id) = id {
+            let roles = group.status().map(|(_, status)| status.role.map_or("down", Role::label));
+            all.insert(path_of(layout, Part::Component(id)), Vec::from_iter(roles));
+        }
+    }
+    json!(all)
+}
+
+/// The partitions that are in force, each with the columns of `partitions.csv`.
+fn partitions(layout: &Layout<'_>, measure: &Measure) -> Value {
+    let Some(table) = metrics::partitions::table(layout, measure) else { return json!([]) };
+    let rows = table.rows.iter().map(|row| BTreeMap::from_iter(table.columns.iter().map(String::as_str).zip(row)));
+    json!(Vec::from_iter(rows.filter(|row| row["to_s"].is_empty())))
 }
 
 /// Counts the requests in flight that have exceeded their latency threshold, by cause.

@@ -34,6 +34,8 @@ const DETOURS_MAX = 4;
 /** The space beside the map for links that lead backwards or to another row, and the distance between two of them. */
 const MARGIN = 40;
 const PITCH = 5;
+/** How far the label of the only link to a card moves from the middle of the gap towards that card. */
+const LABEL_SHIFT = 8;
 /** The limits that are tried for the cards in a column, and for the columns in a row. */
 const LIMITS = [Infinity, 48, 32, 24, 18, 14, 11, 8, 6];
 
@@ -132,7 +134,8 @@ function placeRow(columns, links, { gap, tracks, top }) {
       link.route += `H${tracks[at].x - gap.x}C${middle} ${y} ${middle} ${next} ${tracks[at].x} ${next}`;
       // Links share the gaps between cards, so the only link to a card has its label just before it.
       if (at === first + 2 && !link.isOnly) link.label = [tracks[at - 1].x + tracks[at - 1].width / 2, y];
-      else if (at === first + 1 || link.isOnly) link.label = [middle, (y + next) / 2];
+      else if (link.isOnly) link.label = [middle + LABEL_SHIFT, next];
+      else if (at === first + 1) link.label = [middle, (y + next) / 2];
       y = next;
     }
   }

@@ -21,7 +21,12 @@ const CAUSE_LABELS = {
 const causeLabel = (kind) => CAUSE_LABELS[kind] ?? kind;
 const sum = (all, of) => all.reduce((total, one) => total + of(one), 0);
 const percent = (part) => `${part > 0.999 && part < 1 ? 99.9 : Number((100 * part).toFixed(1))}%`;
-const rate = (value) => quantity(value < 10 ? Number(value.toFixed(1)) : Math.round(value), '1/s');
+const rate = (value) => (value > 0 && value < 0.5 ? lowRate(value) : quantity(value < 10 ? Number(value.toFixed(1)) : Math.round(value), '1/s'));
+const lowRate = (value) => (60 * value >= 1 ? `${Math.round(60 * value)}/min` : `${Number((3600 * value).toPrecision(2))}/h`);
+/// The name of a part in a partition.
+const sideOf = ({ kind, name }) => `${kind}s.${name}`;
+/// Whether a partition cuts off this region or zone.
+const cutsPlace = ({ region, zone }, place) => Boolean(region || zone) && (!region || region === place.region) && (!zone || Number(zone) === place.zone);
 const short = (text, most) => (text.length > most ? `${text.slice(0, most - 1)}…` : text);
 const health = (bad) => (Number.isNaN(bad) ? 'idle' : bad >= 0.1 ? 'bad' : bad >= 0.01 ? 'doubt' : 'good');
 const failing = (links) => sum(links, (one) => one.failed) / sum(links, (one) => one.ended);
@@ -72,7 +77,7 @@ class SystemMap {
     }
     this.bayNames = this.zones.length ? [...new Set(this.zones.map(({ bay }) => bay))] : [''];
     const podsOf = grouped(moment.pods, (row) => row.of);
-    const parts = plan.parts.map((part) => ({ ...part, ...this.sizeOf(part, podsOf(part.path)) }));
+    const parts = plan.parts.map((part) => ({ ...part, ...this.sizeOf(part, podsOf(part.path), moment.members[part.path]) }));
     const partsAt = grouped(parts, (part) => part.path);
     const find = (path) => partsAt(path)[0];
     const pairs = [...moment.links, ...parts.flatMap((part) => (part.steps ?? []).map(({ to }) => ({ from: part.path, to })))];
@@ -81,6 +86,8 @@ class SystemMap {
     const linksTo = grouped(links, (link) => link.to);
     for (const link of links) link.isOnly = linksTo(link.to).length === 1;
     const size = arrange(parts, links, GAP);
+    // Steep links come first, so that they pass behind the labels of the others.
+    links.sort((a, b) => Math.abs(b.to.y - b.from.y) - Math.abs(a.to.y - a.from.y));
     const width = Math.max(size.width, 760);
     const places = this.places(plan.regions, width);
     const height = places.height + Math.max(size.height, 240);
@@ -128,7 +135,8 @@ class SystemMap {
     for (const thing of this.things.values()) put(thing.element, { 'aria-current': thing.path === path });
   }
 
-  sizeOf({ kind, scaled }, pods) {
+  sizeOf({ kind, scaled }, pods, roles) {
+    if (roles) return { width: Math.max(148, 20 + 20 * roles.length), height: 92, members: roles.length };
     if (kind !== 'service') return { width: 148, height: 68 };
     if (!this.onSelect) return { width: 184, height: pods.length ? 80 : 52 };
     const isLarge = scaled || count(pods) > 90;
@@ -176,13 +184,14 @@ class SystemMap {
     const name = svg('text', { class: isZone ? '' : 'name', x: 9, y: 18.5 }, isZone ? `zone ${place.zone}` : short(place.name, 13));
     const element = this.card({ ...place, path: `places.${place.name}` }, name, verdict);
     const isHere = (at) => at?.region === place.region && (!isZone || at.zone === place.zone);
-    this.painters.push(({ pods, lost }) => {
+    this.painters.push(({ pods, lost, partitions }) => {
+      const isCut = partitions.some((cut) => !cut.part && cutsPlace(cut, place));
       const rows = pods.filter((row) => isHere(this.zones[row.zone]));
       const isLost = lost.some(({ region, zone }) => (region ?? place.region) === place.region && (zone ?? place.zone) === place.zone);
       const down = count(rows, /d/gi);
-      const words = isLost ? 'failed' : down ? `${COMPACT.format(down)} down` : `${COMPACT.format(count(rows))} pod${count(rows) === 1 ? '' : 's'}`;
+      const words = isLost ? 'failed' : isCut ? 'cut off' : down ? `${COMPACT.format(down)} down` : `${COMPACT.format(count(rows))} pod${count(rows) === 1 ? '' : 's'}`;
       put(verdict, isZone ? words : '');
-      put(element, { 'data-health': isLost || (down && down === count(rows)) ? 'bad' : down ? 'doubt' : 'good', 'aria-label': `${place.name}: ${words}` });
+      put(element, { 'data-health': isLost || isCut || (down && down === count(rows)) ? 'bad' : down ? 'doubt' : 'good', 'aria-label': `${place.name}: ${words}` });
     });
     return element;
   }
@@ -198,7 +207,7 @@ class SystemMap {
     const lines = part.name.length > letters ? [part.name.slice(0, letters), short(part.name.slice(letters), letters)] : [part.name];
     const [, head, tail] = (part.name.length > letters && part.name.match(new RegExp(`^(.{3,${letters - 1}}[-_. ])(.{1,${letters}})$`))) || [null, ...lines];
     const far = [head, tail].filter(Boolean).map((line, at) => svg('text', { class: 'far-name middle', x: width / 2, y: part.height / 2 + 9 + (tail ? 26 * at - 13 : 0) }, line));
-    const element = this.card(part, ...far, name, load, pods, verdict, ...(hasPods ? this.bays(part) : []), ...(kind === 'component' || !this.onWire ? [] : [this.port(part)]));
+    const element = this.card(part, ...far, name, load, pods, verdict, ...(hasPods ? this.bays(part) : []), ...(part.members ? this.members(part) : []), ...(kind === 'component' || !this.onWire ? [] : [this.port(part)]));
     this.painters.push((moment) => {
       const links = kind === 'workload' ? moment.linksFrom(path) : moment.linksTo(path);
       const met = moment.setbacksAt(path).find((one) => one.share >= 0.01);
@@ -207,20 +216,45 @@ class SystemMap {
       put(load, part.type ?? rate(sum(links, (link) => (kind === 'workload' ? link.rate : link.attempts))));
       put(pods, hasPods ? serving(moment.podsOf(path)) : '');
       const down = count(moment.podsOf(path), /d/gi);
-      const dead = down ? `${PLAIN.format(down)} pod${down === 1 ? '' : 's'} down` : undefined;
+      const roles = moment.members[path];
+      const absent = roles?.filter((role) => role !== 'leader' && role !== 'follower').length;
+      const isLeaderless = roles && !roles.includes('leader');
+      const dead = [
+        isLeaderless && 'no leader',
+        down && `${PLAIN.format(down)} pod${down === 1 ? '' : 's'} down`,
+        moment.partitions.some((cut) => cut.part === sideOf(part) && !cut.other_part) && 'partitioned',
+        moment.struck?.includes(sideOf(part)) && 'fault injected',
+        absent && `${roles.length - absent} of ${roles.length} members`,
+      ].find(Boolean);
       const observed = causeLabel(met?.kind) ?? (bad >= 0.001 ? `${percent(bad)} ${badLabel(links)}` : dead);
-      put(verdict, (mark?.isRoot ? mark.text : observed) ?? (mark ? short(mark.text, 19) : bad >= 0 ? 'OK' : ''));
+      put(verdict, (mark?.isRoot ? mark.text : observed) ?? (mark ? short(mark.text, 19) : bad >= 0 || kind === 'component' ? 'OK' : ''));
       // A cause is where requests first met a problem, so it outranks the callers that only pass the problem on.
       part.severity = (bad || 0) + (met ? 1 + met.share : 0);
       const told = [load.textContent, verdict.textContent, pods.textContent && `${pods.textContent.replace('/', 'of')} replicas ready`];
-      const states = [mark && (mark.health ?? 'bad'), health(met ? Math.max(bad || 0, met.share) : bad), dead && 'doubt'];
+      const states = [mark && (mark.health ?? 'bad'), health(met ? Math.max(bad || 0, met.share) : kind === 'component' ? 0 : bad), dead && (isLeaderless ? 'bad' : 'doubt')];
       put(element, { 'data-health': ['bad', 'doubt'].find((state) => states.includes(state)) ?? states[1], 'aria-label': [`${kind} ${part.name}`, ...told.filter(Boolean)].join(', ') });
     });
     return element;
   }
 
+  /// A Raft store's members, each with the first letter of its role.
+  members({ path, members }) {
+    return Array.from({ length: members }, (_, at) => {
+      const [letter, title] = [svg('text', { class: 'middle', y: 4 }), svg('title', {})];
+      const element = svg('g', { class: 'member', transform: `translate(${20 + 20 * at} 75)` }, title, svg('circle', { r: 8.5 }), letter);
+      this.painters.push((moment) => {
+        const role = moment.members[path][at];
+        put(letter, { leader: 'L', follower: 'F', down: '×' }[role] ?? 'C');
+        put(title, role);
+        put(element, { 'data-role': role });
+      });
+      return element;
+    });
+  }
+
   /// A service's pods, place beside place.
-  bays({ path, width, height }) {
+  bays(part) {
+    const { path, width, height } = part;
     const across = Math.min(this.bayNames.length, BAYS_ACROSS);
     const cell = { width: (width - 14) / across, height: (height - 50) / Math.ceil(this.bayNames.length / across) };
     const bays = this.bayNames.map((name, at) => ({
@@ -243,9 +277,14 @@ class SystemMap {
     });
     const floor = (bay) => [
       svg('rect', { class: 'bay', x: bay.x - 4, y: bay.y - 4, width: bay.width + 6, height: bay.height + 6, rx: 4 }),
-      svg('text', { class: 'small', x: bay.x, y: bay.y + bay.height + 13 }, short(bay.name, Math.floor(cell.width / 6))),
+      svg('text', { class: 'small', x: bay.x, y: bay.y + bay.height + 13 }, short(bay.name, Math.floor(cell.width / 7))),
     ];
-    return [...bays.flatMap(floor), ...Object.values(paths)];
+    const floors = bays.map(floor);
+    this.painters.push(({ partitions }) => {
+      const cuts = partitions.filter((cut) => !cut.part || cut.part === sideOf(part));
+      bays.forEach(({ name }, at) => put(floors[at][0], { 'data-cut': this.zones.some((zone) => zone.bay === name && cuts.some((cut) => cutsPlace(cut, zone))) }));
+    });
+    return [...floors.flat(), ...Object.values(paths)];
   }
 
   /// From here a line is dragged to a service that the part shall call.
@@ -272,17 +311,18 @@ class SystemMap {
     const [reach, pipe, flow] = ['reach', 'pipe', 'flow'].map((name) => svg('path', { class: name, d: link.route }));
     const [x, y] = link.label;
     const label = svg('text', { class: 'middle', x, y: y + 4 });
-    const tag = svg('rect', { class: 'tag', x: x - 28, y: y - 9, width: 56, height: 18, rx: 9 });
+    const tag = svg('rect', { class: 'tag', x: x - 31, y: y - 9, width: 62, height: 18, rx: 9 });
     const element = this.button(link, reach, pipe, flow, tag, label);
-    this.painters.push(({ linksBetween, peak, overdue }) => {
+    this.painters.push(({ linksBetween, peak, overdue, partitions }) => {
+      const isCut = partitions.some((cut) => [link.from, link.to].every((end) => [cut.part, cut.other_part].includes(sideOf(end))));
       const calls = linksBetween(link.path);
       const [load, bad] = [sum(calls, (one) => one.attempts), failing(calls)];
       const isSilent = load > 0 && Number.isNaN(bad) && overdue.length > 0;
       const width = 2 + Math.round(13 * Math.sqrt(load / peak));
       put(pipe, { 'stroke-width': width });
       put(flow, { 'stroke-width': load ? 2 + width / 6 : 0 });
-      put(label, calls.length ? (calls[0].isEstimate ? '~' : '') + rate(load) : 'uses');
-      put(element, { 'data-health': isSilent ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} ${badLabel(calls)}` : ''}` });
+      put(label, isCut ? 'cut' : calls.length ? (calls[0].isEstimate ? '~' : '') + rate(load) : 'uses');
+      put(element, { 'data-health': isSilent || isCut ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} ${badLabel(calls)}` : ''}` });
     });
     return element;
   }

@@ -1,7 +1,7 @@
 // Shows the system map of a finished run at any time of it, with a slider for that time.
 
 /**
- * @typedef {object} Part A workload, service or component. A component has no values over time.
+ * @typedef {object} Part A workload, service or component.
  * @property {string} kind
  * @property {string} name
  * @property {string} path
@@ -9,6 +9,7 @@
  * @property {number[] | null} ok
  * @property {number[] | null} failed
  * @property {[number, number[]][] | null} pods From each time on, the number of pods in each of `POD_LETTERS`.
+ * @property {[number, string, string][] | null} roles The time, member and new role of each change in a Raft store.
  *
  * @typedef {{ from: string, to: string, rate: number, failed: number }} Calls The mean rates over the whole run.
  * @typedef {{ path: string, from: number, to: number, text: string }} Mark
@@ -19,6 +20,7 @@
  * @property {Part[]} parts
  * @property {Calls[]} links
  * @property {Mark[]} marks A later one replaces an earlier one.
+ * @property {{ from: number, to: number, description: string }[]} partitions
  *
  * @typedef {object} Drawing The `SystemMap` of map.js.
  * @property {import('./viewport.js').Box} bounds
@@ -36,6 +38,7 @@
 /** The letters of map.js for pods that are ready, ready with a new version, not ready, terminating and down. */
 const POD_LETTERS = ['r', 'R', 'u', 'e', 'd'];
 const POD_STATES = ['ready', 'new version', 'not ready', 'terminating', 'down'];
+const DOWN = POD_STATES.indexOf('down');
 /** The maximum number of unhealthy parts that have a button. */
 const NAMED_MAX = 8;
 
@@ -44,8 +47,9 @@ const NAMED_MAX = 8;
  * @param {MapData} data
  * @param {number} at The index of the interval.
  */
-function momentAt({ times, parts, links, marks }, at) {
+function momentAt({ times, parts, links, marks, partitions }, at) {
   const time = times[at];
+  const start = times[at - 1] ?? 0;
   /** @type {(end: 'from' | 'to') => Map<string, { part: Part, links: number, rate: number, failed: number }>} */
   const totals = (end) => {
     const all = new Map(parts.map((part) => [part.path, { part, links: 0, rate: 0, failed: 0 }]));
@@ -65,11 +69,24 @@ function momentAt({ times, parts, links, marks }, at) {
     return { from, to, rate: begun * share, attempts: begun * share, ended: ok * share + errors, failed: errors, late: 0, isEstimate };
   });
   const pods = parts.flatMap(({ path, pods }) => {
-    const counts = pods?.findLast(([from]) => from <= time)?.[1];
+    let counts = pods?.findLast(([from]) => from <= time)?.[1];
+    for (const [from, earlier] of pods ?? []) {
+      if (counts && start < from && from <= time && earlier[DOWN] > counts[DOWN]) counts = earlier;
+    }
     return counts ? { of: path, zone: 0, states: counts.map((count, state) => POD_LETTERS[state].repeat(count)).join('') } : [];
   });
-  const active = marks.filter(({ from, to }) => from < time && to > (times[at - 1] ?? 0));
-  return { links: calls, pods, marks: new Map(active.map((mark) => [mark.path, mark])), setbacks: [], overdue: [], lost: [] };
+
+  /** @type {Record<string, string[]>} */
+  const members = {};
+  for (const { path, roles } of parts) {
+    const latest = new Map(roles?.filter(([from]) => from <= time).map(([, member, role]) => [member, role]));
+    if (latest.size) members[path] = [...latest.values()];
+  }
+
+  /** @type {(period: { from: number, to: number }) => boolean} */
+  const isActive = ({ from, to }) => from < time && to > start;
+  const active = new Map(marks.filter(isActive).map((mark) => [mark.path, mark]));
+  return { links: calls, pods, members, partitions: partitions.filter(isActive), marks: active, setbacks: [], overdue: [], lost: [] };
 }
 
 /**
@@ -89,7 +106,8 @@ export function showTimeline(figure, data, { draw, Viewport, html, clock, onTime
   const zoom = [button('−', 'Zoom the map out', () => viewport.zoom(-1)), button('+', 'Zoom the map in', () => viewport.zoom(1))];
   const key = POD_STATES.map((state, at) => html('span', {}, html('i', { class: POD_LETTERS[at] }), state));
   const hasPods = data.parts.some((part) => part.pods);
-  const note = "~ marks an estimate: a service's calls and errors are divided between its callers as in the whole run.";
+  const roles = data.parts.some((part) => part.roles?.length) ? 'Raft members: L leader, F follower, C candidate. ' : '';
+  const note = `${roles}~ marks an estimate: a service's calls and errors are divided between its callers as in the whole run.`;
   const controls = html('div', { class: 'controls' }, now, slider, ...zoom, button('Fit', 'Fit the whole map', () => viewport.fit()));
   figure.prepend(html('div', { class: 'system-map' }, controls, unhealthy, frame, html('p', { class: 'pod-key' }, ...(hasPods ? key : []), note)));
   picture.classList.add('map');
@@ -113,7 +131,8 @@ export function showTimeline(figure, data, { draw, Viewport, html, clock, onTime
     const failing = map.failing(moment.marks);
     const named = failing.slice(0, NAMED_MAX).map((card) => button(card.name, `Show ${card.name}`, () => viewport.jumpTo(card)));
     const more = failing.length > NAMED_MAX ? `and ${failing.length - NAMED_MAX} more` : '';
-    unhealthy.replaceChildren(failing.length ? 'Unhealthy:' : 'Everything is healthy at this time.', ...named, more);
+    const cuts = [...new Set(moment.partitions.map(({ description }) => description))].map((text) => html('b', { class: 'd' }, `Partition: ${text}. `));
+    unhealthy.replaceChildren(...cuts, failing.length ? 'Unhealthy:' : `Everything ${cuts.length ? 'else ' : ''}is healthy at this time.`, ...named, more);
     now.textContent = clock(data.times[at]);
     slider.value = String(at);
     slider.setAttribute('aria-valuetext', now.textContent);

@@ -34,7 +34,7 @@ impl Chooser<'_> {
     /// The chart of pods, if any of them changed its state.
     pub(super) fn pods(&self) -> Option<Chart> {
         let mut lanes = Vec::new();
-        let mut notes = Vec::new();
+        let mut notes = vec!["worst state per interval".to_owned()];
         for (kind, most, height) in KINDS {
             let mut all = histories(self.results, kind);
             let count = all.len();
@@ -42,10 +42,14 @@ impl Chooser<'_> {
                 continue;
             }
             all.retain(|own| kind != "service" || own.samples.len() > 1);
-            if all.len() > most {
+            // Of many nodes, those that only came and went say nothing that the lanes of their zones do not.
+            if kind == "node" && count > most {
+                all.retain(is_disrupted);
+            }
+            if all.len() > most || kind == "node" && (1..count).contains(&all.len()) {
                 self.ranking.sort(&mut all, |own| ((kind, own.name), disruption(own)));
                 all.truncate(most);
-                notes.push(format!("the {most} most affected of {}", counted(count, kind)));
+                notes.push(format!("the {} most affected of {}", all.len(), counted(count, kind)));
             }
             all.order_by_key(|own| own.zone);
             let peak = |own: &History<'_>| own.samples.iter().map(Sample::total).max().unwrap_or(0);
@@ -114,6 +118,14 @@ fn stack(sample: &Sample<'_>, period: (f64, f64), (unit, least): (f64, f64), roo
         [("cordoned", PURPLE), ("down", INK), ("removed", SKY)].into_iter().find(|own| own.0 == sample.node_state);
     spans.extend(node.map(|(_, color)| Span::new(period, (room + (1.0 - room) / (STRIP + 1.0), 1.0), color)));
     spans
+}
+
+/// Whether a node was down, had a pod down, or was cordoned with pods on it.
+fn is_disrupted(history: &History<'_>) -> bool {
+    let mut samples = history.samples.iter();
+    samples.any(|sample| {
+        sample.node_state == "down" || sample.down() > 0 || sample.node_state == "cordoned" && sample.total() > 0
+    })
 }
 
 /// Ranks the lanes: a node that was not up comes first, then the most pods down, then the most changes.

@@ -56,10 +56,12 @@ impl Chooser<'_> {
             x_axis = Axis::around(0.9 * costs.clone().reduce(f64::min)?, 1.1 * costs.reduce(f64::max)?, TICKS);
         }
 
+        let choice = ranking.choice();
         let mut marks = Vec::new();
         for (rank, &point) in points.iter().enumerate() {
+            let note = if choice == Some(point) { " (best)" } else { "" };
             marks.push(Mark {
-                label: study_text::point_label(self.results, point),
+                label: format!("{}{note}", study_text::point_label(self.results, point)),
                 x: (ranking.mean(point, x), 0.0),
                 y: (nines(ranking.mean(point, y)).min(y_axis.to), 0.0),
                 y_value: ranking.mean(point, y),
