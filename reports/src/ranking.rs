@@ -43,6 +43,8 @@ pub struct Ranking {
     pub has_unequal_demands: bool,
     /// Whether a search has already chosen among the configurations that are tied.
     pub keeps_winner: bool,
+    /// The configuration that is in use today, if the others are changes to it.
+    pub baseline: Option<usize>,
 }
 
 /// One group of configurations, best first.
@@ -76,6 +78,7 @@ impl Ranking {
             series: Vec::new(),
             has_unequal_demands: false,
             keeps_winner: false,
+            baseline: None,
             measured: results.metrics.len(),
         }
     }
@@ -265,6 +268,13 @@ impl Ranking {
 
     /// A value with its margin of error, for the ranked table.
     pub(crate) fn cell(&self, point: usize, metric: usize) -> String {
+        let definition = &self.results.metrics[metric];
+        if definition.kind == "release" && definition.name == "recover" && self.mean(point, metric).is_nan() {
+            let harmed = self.results.metrics.iter().position(|other| other.name == metric::HARMED);
+            if harmed.is_some_and(|harmed| self.mean(point, harmed) > 0.0) {
+                return "no rollback".to_owned();
+            }
+        }
         without_count_unit(&study_text::value(&self.results, point, metric))
     }
 

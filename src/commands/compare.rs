@@ -127,8 +127,16 @@ fn show(
 ) -> anyhow::Result<()> {
     console.result(&match args.study.format {
         Format::Json => format!("{:#}\n", marked(merged(json!(results), gate_json(args, results, gate)))),
-        Format::Human => console.fit(|width, color| gate.terminal(&ranked_study(ranking, true, width, color), width)),
+        Format::Human => console.fit(|width, color| {
+            gate.terminal(&ranked_study(ranking, true, width, color), is_choice(args, ranking), width)
+        }),
     })
+}
+
+/// Whether the user is choosing among several alternatives. The answer is then the best one, not the faults of the rest.
+fn is_choice(args: &CompareArgs, ranking: &Ranking) -> bool {
+    let is_gate = args.fail_on_regression.is_some() || args.fail_on_inconclusive;
+    !is_gate && ranking.results.points.len() > 2 && ranking.choice().is_some()
 }
 
 /// Whether `file` should be read as a results folder. A built-in scenario takes precedence over a folder of the same
@@ -196,16 +204,19 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
 
     let assessed = StudyAssessment::new(plan, &samples, &results);
-    let ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
+    let mut ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
+    ranking.baseline = Some(0);
+    let answer = if is_choice(args, &ranking) {
+        answer::choice(&ranking, &gate)
+    } else {
+        answer::answer(&ranking, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results)))
+    };
     let addition = Addition {
         verdicts: Vec::new(),
         ranking: ranking.clone(),
         overlaid: Vec::new(),
         json: gate_json(args, &results, &gate),
-        answer: (
-            "compare",
-            answer::answer(&ranking, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results))),
-        ),
+        answer: ("compare", answer),
         sentences: gate.sentences(),
     };
     let print = || show(&results, &ranking, &gate, args, console);

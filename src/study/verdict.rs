@@ -129,7 +129,7 @@ impl StudyVerdict {
                 let label = format!("Passed with the best choice; {failed} of {all} configurations failed");
                 PageAnswer::new(Verdict::Pass, &label, &ranking)
             }
-            (Verdict::Fail, _) if results.winners.len() < self.ranking.groups.len() => {
+            (Verdict::Fail, _) if self.ranking.results.winners.len() < self.ranking.groups.len() => {
                 PageAnswer::of(Verdict::Fail, &ranking)
             }
             (Verdict::Fail, failed @ 1..) => {
@@ -149,10 +149,13 @@ impl StudyVerdict {
         }
         let facts = deciding.map(incident_facts).unwrap_or_default();
         facts.iter().for_each(|(label, text)| answer.reason(label, text));
-        if self.verdict != Verdict::Pass && self.has_checks() && results.winners.len() == self.ranking.groups.len() {
+        if self.verdict != Verdict::Pass
+            && self.has_checks()
+            && self.ranking.results.winners.len() == self.ranking.groups.len()
+        {
             answer.reason("Ranking", &ranking);
         }
-        let (text, point) = self.next_step(results);
+        let (text, point) = self.next_step();
         let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
         let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
         let mut text = text.to_owned();
@@ -174,7 +177,7 @@ impl StudyVerdict {
     }
 
     /// The next step, and the configuration whose options it needs.
-    fn next_step(&self, results: &StudyResults) -> (&'static str, Option<usize>) {
+    fn next_step(&self) -> (&'static str, Option<usize>) {
         let needs_replications =
             |point: usize| self.assessments[point].as_ref().is_some_and(Assessment::needs_replications);
         match self.answer {
@@ -196,7 +199,7 @@ impl StudyVerdict {
                 ("To see what is undecided, run `gameday run` with the same scenario and:", Some(point))
             }
             // The lightest load or the mildest fault always wins, but nobody can choose it.
-            Answer::Recommended(_) if self.varies_demands || results.winners.len() != 1 => {
+            Answer::Recommended(_) if self.varies_demands || self.ranking.results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
             Answer::Recommended(point) => ("Apply the best configuration:", Some(point)),

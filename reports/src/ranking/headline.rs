@@ -30,7 +30,8 @@ impl Ranking {
     }
 
     fn name(&self, group: &Ranked<'_>, point: usize) -> String {
-        label_without(&self.results, point, if group.points.len() > 1 { &group.shared } else { &[] })
+        let label = label_without(&self.results, point, if group.points.len() > 1 { &group.shared } else { &[] });
+        if self.baseline == Some(point) { format!("the baseline {label}") } else { label }
     }
 
     fn names(&self, group: &Ranked<'_>, points: &[usize]) -> String {
@@ -125,7 +126,8 @@ impl Ranking {
             _ => format!("Choose {name}: {reason}."),
         };
 
-        let rival = group.points.get(equals);
+        let baseline = self.baseline.as_ref().filter(|baseline| group.points[equals..].contains(baseline));
+        let rival = baseline.or(group.points.get(equals));
         if let Some(sentence) =
             rival.and_then(|rival| self.trade_off(group, if is_draw { &name } else { "it" }, *rival))
         {
@@ -247,7 +249,7 @@ impl Ranking {
         let mut always = last.points[..last.tied].to_vec();
         always.retain(|point| solved.iter().all(|group| self.leads(group, *point)));
         let names = self.names(last, &always);
-        sentences.push(match always[..] {
+        let choice = match always[..] {
             [] => {
                 let choices =
                     solved.iter().map(|group| format!("{} at {}", self.name(group, group.points[0]), place(group)));
@@ -255,7 +257,8 @@ impl Ranking {
             }
             [_] => format!("Choose {names}: no other is significantly better in {goal} at {places}."),
             _ => format!("Choose any of {names}: they are tied for the best {goal} at {places}."),
-        });
+        };
+        sentences.push(choice);
 
         if let Some(clause) =
             last.points.get(last.tied).and_then(|rival| self.trade_off(last, &self.name(last, last.points[0]), *rival))

@@ -53,20 +53,27 @@ pub(super) fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     // Undecided checks are listed, but are not counted beside failed ones.
     let count = Some(with(Verdict::Fail).count()).filter(|failed| *failed > 0).unwrap_or(unmet.len());
     let all = outcome.checks.len();
+    let (tried, offered) = recommendation.advice.tried;
     let heading = match best {
         _ if unmet.is_empty() && conditions.is_empty() => return Vec::new(),
         Some(_) if outcome.is_acceptable => "INCONCLUSIVE: the top change is not shown to pass.".to_owned(),
         None if outcome.is_acceptable => "INCONCLUSIVE: the scenario is not shown to pass.".to_owned(),
         Some(_) if unmet.is_empty() => "NOT ENOUGH: even with the top change, a condition is not met.".to_owned(),
+        None if tried < offered && unmet.iter().any(|check| check.value.is_some()) && !recommendation.was_stopped => {
+            format!(
+                "UNDECIDED: {count} of {all} checks {} not met, and only {tried} of {offered} changes were tested. Raise --runs.",
+                are(count)
+            )
+        }
         None if unmet.is_empty() => "NOT FIXED: a condition is not met, and no safe change was found.".to_owned(),
         Some(_) => format!("NOT ENOUGH: even with the top change, {count} of {all} checks {} not met.", are(count)),
         None if unmet.iter().all(|check| check.value.is_none()) => format!("{count} of {all} checks had no data."),
-        None if recommendation.advice.tried.0 == 0 => {
+        None if tried == 0 => {
             format!("NOT FIXED: {count} of {all} checks {} not met, and no change was tested.", are(count))
         }
         None if recommendation.was_stopped => {
             format!(
-                "NOT FIXED: {count} of {all} checks {} not met. Testing stopped before any change was confirmed.",
+                "UNDECIDED: {count} of {all} checks {} not met. Testing stopped before any change was confirmed.",
                 are(count)
             )
         }

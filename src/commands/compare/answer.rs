@@ -11,6 +11,26 @@ use super::gate::Gate;
 /// The maximum number of further findings below the headline.
 const FINDINGS_MAX: usize = 2;
 
+/// Answers for a choice among several alternatives, with the verdict of the best.
+pub(super) fn choice(ranking: &Ranking, gate: &Gate) -> Answer {
+    let verdict = ranking.choice().and_then(|point| *ranking.verdicts.get(point)?);
+    let (verdict, label) = match verdict {
+        Some(Verdict::Pass) => (Verdict::Pass, "Passed with the best choice"),
+        Some(verdict) => (verdict, "Ranked, but the best is not shown to pass"),
+        None => (Verdict::Inconclusive, "Inconclusive: ranked, but there are no checks"),
+    };
+
+    let mut answer = Answer::new(verdict, label, &ranking.headline());
+    for text in gate.with(Change::Regression).into_iter().take(FINDINGS_MAX) {
+        answer.reason("Regression", text);
+    }
+    if let Some(text) = gate.warning() {
+        answer.reason("Warning", &text);
+    }
+    answer.next("To judge the change alone, compare only the baseline and your choice.", "");
+    answer
+}
+
 /// Answers for a comparison with this `verdict`. `worse` describes the metrics that count against it.
 pub(super) fn answer(ranking: &Ranking, gate: &Gate, (verdict, worse): (Verdict, &[String])) -> Answer {
     let [regressions, doubts] = [Change::Regression, Change::Inconclusive].map(|change| gate.with(change));

@@ -200,8 +200,8 @@ impl Gate {
 
     /// Formats the terminal output: the headline and warnings, then the metric summary `study`, then the changes in
     /// checks and harm.
-    pub(super) fn terminal(&self, study: &str, width: usize) -> String {
-        let opening = self.headline().into_iter().chain(self.warning_sentences());
+    pub(super) fn terminal(&self, study: &str, is_choice: bool, width: usize) -> String {
+        let opening = self.headline().into_iter().filter(|_| !is_choice).chain(self.warning_sentences());
         let opening: String = opening.map(|text| paragraph("", &text, width)).collect();
         let section = |heading: &str, findings: &[Finding]| {
             let indent = findings.iter().map(|finding| label(finding.change).len()).max().unwrap_or(0);

@@ -10,7 +10,7 @@ use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Group, Series};
 use sim_core::study::StudyResults;
 
-use super::analyse::{estimate, ranked_groups};
+use super::analyse::{analyse, estimate, ranked_groups};
 use super::execute::{Sample, demands};
 use super::plan::Plan;
 
@@ -43,6 +43,11 @@ fn counterpart<'a>(behaviour: &'a Behaviour, like: &Strategy) -> Option<&'a Stra
     behaviour.strategies.iter().find(|strategy| (&strategy.family, &strategy.subject) == (&like.family, &like.subject))
 }
 
+/// The settings of all strategies.
+fn design(behaviour: &Behaviour) -> BTreeSet<(&str, u64)> {
+    behaviour.strategies.iter().map(|strategy| (strategy.subject.as_str(), strategy.settings)).collect()
+}
+
 impl Contrast {
     /// Contrasts the configurations whose `samples` gave these `results`.
     pub fn new(plan: &Plan, samples: &[Vec<Sample>], results: &StudyResults) -> Contrast {
@@ -56,6 +61,15 @@ impl Contrast {
         let mut contrast =
             Contrast { results: results.clone(), groups, has_unequal_demands, slo: None, series: Vec::new() };
         let [first, _, ..] = known[..] else { return contrast };
+
+        // If every parameter changes a strategy, as `pre_vote` and `check_quorum` do, all combinations are alternatives.
+        let designs = BTreeSet::from_iter(known.iter().map(|behaviour| design(behaviour)));
+        let loads = BTreeSet::from_iter(samples.iter().map(|samples| demands(samples)));
+        if contrast.groups.len() > 1 && designs.len() == samples.len() && loads.len() == 1 {
+            contrast.groups = vec![contrast.groups.concat()];
+            let merged = analyse(&Plan { groups: contrast.groups.clone(), ..plan.clone() }, samples);
+            contrast.results.winners = merged.winners;
+        }
 
         let varied = first.strategies.iter().filter(|strategy| {
             let mut others = known.iter().filter_map(|behaviour| counterpart(behaviour, strategy));
