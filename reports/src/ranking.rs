@@ -45,6 +45,8 @@ pub struct Ranking {
     pub keeps_winner: bool,
     /// The configuration that is in use today, if the others are changes to it.
     pub baseline: Option<usize>,
+    /// What no column shows, as a clause, with the configurations to which it applies.
+    pub drawbacks: Vec<(&'static str, Vec<usize>)>,
 }
 
 /// One group of configurations, best first.
@@ -79,6 +81,7 @@ impl Ranking {
             has_unequal_demands: false,
             keeps_winner: false,
             baseline: None,
+            drawbacks: Vec::new(),
             measured: results.metrics.len(),
         }
     }
@@ -269,6 +272,9 @@ impl Ranking {
     /// A value with its margin of error, for the ranked table.
     pub(crate) fn cell(&self, point: usize, metric: usize) -> String {
         let definition = &self.results.metrics[metric];
+        if definition.name == metric::ROLLED_BACK && !self.mean(point, metric).is_nan() {
+            return format!("{:.0}% of runs", 100.0 * self.mean(point, metric));
+        }
         if definition.kind == "release" && definition.name == "recover" && self.mean(point, metric).is_nan() {
             let harmed = self.results.metrics.iter().position(|other| other.name == metric::HARMED);
             if harmed.is_some_and(|harmed| self.mean(point, harmed) > 0.0) {

@@ -136,7 +136,9 @@ fn show(
 /// Whether the user is choosing among several alternatives. The answer is then the best one, not the faults of the rest.
 fn is_choice(args: &CompareArgs, ranking: &Ranking) -> bool {
     let is_gate = args.fail_on_regression.is_some() || args.fail_on_inconclusive;
-    !is_gate && ranking.results.points.len() > 2 && ranking.choice().is_some()
+    !is_gate
+        && ranking.results.points.len() > 2
+        && ranking.choice().is_some_and(|choice| choice > 0 || args.experiment.len() > 1)
 }
 
 /// Whether `file` should be read as a results folder. A built-in scenario takes precedence over a folder of the same

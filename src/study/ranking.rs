@@ -4,6 +4,7 @@ use gameday_analysis::assessment::Assessment;
 use gameday_experiments::study::{Contrast, Plan, StudyAssessment};
 use reports::Constraint;
 use reports::ranking::Ranking;
+use sim_core::condition::ConditionKind;
 use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
@@ -20,9 +21,18 @@ pub(crate) fn rank(
     if let Some(contrast) = contrast {
         ranking.has_unequal_demands = contrast.has_unequal_demands;
         ranking.groups = contrast.groups;
+        ranking.drawbacks.push(("A version without defects is rolled back", contrast.rejects_good_release));
         ranking.slo = contrast.slo;
         ranking.series = contrast.series;
     }
+
+    let does_not_recover = |point: &usize| {
+        let mut objections = assessed.points[*point].iter().flat_map(Assessment::objections);
+        objections
+            .any(|(condition, ..)| condition.kind == ConditionKind::Unrecovered && condition.verdict != Verdict::Pass)
+    };
+    let unrecovered = (0..assessed.points.len()).filter(does_not_recover).collect();
+    ranking.drawbacks.push(("In some replications, an incident lasts to the end", unrecovered));
 
     for limit in &plan.limits {
         if let Some(metric) = results.metrics.iter().position(|metric| *metric == limit.metric) {

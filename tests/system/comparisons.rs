@@ -97,3 +97,23 @@ fn each_built_in_study_runs_by_name_and_as_a_copy() {
         scratch.expect(0, &format!("check my-{study}.ron"));
     }
 }
+
+#[test]
+fn a_rollout_that_rejects_a_good_version_is_not_recommended() {
+    let scenario = r#"Scenario(
+        name: "web", duration: "5min", services: { "web": (replicas: 4, error_rate: "2%", endpoints: { "get": [Work("5ms")] }) },
+        workloads: { "users": (to: "web", rate: "50/s") }, expect: [(slo: "users", good: "90%")],
+        releases: [(service: "web", when: At("30s"), version: (name: "v2"))],
+    )"#;
+    let scratch = Scratch::new("comparison-good-version", "web.ron", scenario);
+    let rollouts = r#"Canary(steps:[SetWeight(25),Analysis(checks:[ErrorRate(max:"0.1%")])]),BlueGreen"#;
+    let output = scratch.expect(0, &format!("sweep web.ron --reps 3 --param services.web.rollout={rollouts}"));
+    assert_has(&output, &["Choose BlueGreen", "A version without defects is rolled back with Canary."]);
+}
+
+#[test]
+fn two_settings_of_a_strategy_are_ranked_together() {
+    let scratch = Scratch::new("comparison-two-settings", "web.ron", WEB);
+    let sweep = "sweep web.ron --reps 2 --param experiment=late,early --param services.web.balancer=Random,RoundRobin";
+    assert_has(&scratch.expect(0, sweep), &["Choose experiment=early balancer=RoundRobin"]);
+}

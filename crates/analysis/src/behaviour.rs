@@ -42,6 +42,12 @@ pub struct Behaviour {
     pub replicas: f64,
     /// The metric of the run that the SLO limits, and its target. `None` unless all workloads have the same SLO.
     pub slo: Option<(String, f64)>,
+    /// If the SLOs of the workloads differ, the metric that each of them limits.
+    #[serde(default)]
+    pub workload_slos: Vec<(Metric, f64)>,
+    /// Whether a version without defects was rolled back.
+    #[serde(default)]
+    pub rejects_good_release: bool,
     /// The end of each point of the curves, in seconds.
     pub t_s: Vec<f64>,
     /// The strategies of the busiest services, and of the Raft groups.
@@ -84,7 +90,19 @@ impl Behaviour {
         }
 
         let strategies = if detail == Detail::Totals { Vec::new() } else { recorder.strategies() };
-        Behaviour { replicas, slo: common_slo(scenario), t_s: recorder.t_s, strategies }
+
+        let slo = common_slo(scenario);
+        let mut workload_slos = Vec::new();
+        for expect in scenario.expect.iter().filter(|expect| slo.is_none() && expect.during == During::Whole) {
+            let share = if expect.within.is_some() { metric::GOOD_SHARE } else { metric::OK_SHARE };
+            workload_slos.extend(expect.slo.iter().flat_map(|workload| recorder.metrics(workload, &[share])));
+        }
+
+        let rejects_good_release =
+            replication.measure.releases.releases.iter().any(|(id, meter)| {
+                meter.detected.is_some() && !scenario.releases[usize::from(id.0)].version.is_faulty()
+            });
+        Behaviour { replicas, slo, workload_slos, rejects_good_release, t_s: recorder.t_s, strategies }
     }
 }
 

@@ -125,7 +125,7 @@ pub(crate) const WIDE: Canvas = Canvas {
     margin: 28.0,
     title: 21.0,
     text: 14.0,
-    label_width: 170.0,
+    label_width: 260.0,
     points: 3_200,
 };
 

@@ -24,7 +24,7 @@ impl Ranking {
             _ if self.has_unequal_demands => self.survey(),
             [only] if !self.is_ranked() => self.bests(only).unwrap_or_else(|| counts(&self.results)),
             _ if !self.is_ranked() => counts(&self.results),
-            [only] => self.describe(only),
+            [only] => [vec![self.describe(only)], self.remarks(only)].concat().join(" "),
             several => self.summarise(several),
         }
     }
@@ -90,6 +90,7 @@ impl Ranking {
 
         let goal = self.metric_name(winner.metric);
         let is_cheaper = group.tied > 1 && self.cost().is_some_and(|cost| self.gains(cost, first, group.points[1]));
+        let excludes_a_pass = winner.excluded.iter().any(|point| self.verdict(*point) == Some(Verdict::Pass));
         let reason = if group.tied > 1 {
             let merit = if is_cheaper { "costs less than" } else { "passes more clearly than" };
             let next = self.name(group, group.points[1]);
@@ -97,10 +98,16 @@ impl Ranking {
         } else if winner.excluded.is_empty() {
             format!("it is the best in {goal}")
         } else if winner.comparisons.is_empty() {
-            "no other configuration passes".to_owned()
+            if self.verdicts.is_empty() && self.constraints.is_empty() || excludes_a_pass {
+                "no other is acceptable"
+            } else {
+                "no other configuration passes"
+            }
+            .to_owned()
         } else {
             let count = winner.comparisons.len() + 1;
             let test = match &self.constraints[..] {
+                _ if excludes_a_pass => "are acceptable".to_owned(),
                 [only] => format!("meet {}", only.text),
                 _ if group.points[..count].iter().all(|point| self.verdict(*point) == Some(Verdict::Pass)) => {
                     "pass".to_owned()
@@ -139,6 +146,41 @@ impl Ranking {
             text = format!("{text} Its lead over {} may be chance, so add replications.", self.name(group, *rival));
         }
         text
+    }
+
+    /// What else can change the reader's choice: drawbacks, and a configuration that is surer or much cheaper.
+    fn remarks(&self, group: &Ranked<'_>) -> Vec<String> {
+        let first = group.points[0];
+        let mut sentences = Vec::new();
+
+        let mut passing = group.points.iter().copied().filter(|point| {
+            self.doubts(*point) == (false, 0) && self.drawbacks.iter().all(|(_, points)| !points.contains(point))
+        });
+        if self.doubts(first) != (false, 0) {
+            sentences
+                .extend(passing.next().map(|point| format!("The best that passes is {}.", self.name(group, point))));
+        } else if let Some(cost) = self.cost()
+            && let Some(cheapest) = passing.min_by(|a, b| self.mean(*a, cost).total_cmp(&self.mean(*b, cost)))
+        {
+            let saving = 1.0 - self.mean(cheapest, cost) / self.mean(first, cost);
+            if saving >= MINOR {
+                let name = self.name(group, cheapest);
+                sentences.push(format!("If passing is enough, {name} costs {:.0}% less.", 100.0 * saving));
+            }
+        }
+
+        let rollbacks = self.results.metrics.iter().position(|known| known.name == sim_core::metric::ROLLED_BACK);
+        if let Some(metric) = rollbacks.filter(|metric| self.varies(*metric) && self.mean(first, *metric) > 0.0) {
+            sentences.push(format!(
+                "With {}, the release is rolled back in {}.",
+                self.name(group, first),
+                self.cell(first, metric)
+            ));
+        }
+        for (clause, points) in self.drawbacks.iter().filter(|(_, points)| !points.is_empty()) {
+            sentences.push(format!("{clause} with {}.", self.names(group, points)));
+        }
+        sentences
     }
 
     /// Whether anything shows how close a configuration is to a pass.

@@ -6,6 +6,7 @@ use sim_core::study::{Comparison, StudyResults, Verdict};
 
 use super::table::{Column, Table};
 use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, wrapped};
+use crate::failed_request_latency;
 use crate::format;
 use crate::ranking::Ranking;
 use crate::study_text::{self as text, Constraint};
@@ -129,7 +130,16 @@ fn ranked_table(ranking: &Ranking, width: usize, pen: Pen) -> Vec<String> {
 
 /// Formats the table of each metric's difference from the baseline. Empty for a sweep with several baselines.
 fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
-    let all = &results.comparisons;
+    let mut all = results.comparisons.clone();
+    // Among several alternatives, the rows that have no number or no difference would hide the others.
+    if results.points.len() > 2 {
+        all.retain(|comparison| {
+            let has_number = [comparison.baseline, comparison.other]
+                .iter()
+                .all(|point| !failed_request_latency::is_in_estimate(results, *point, comparison.metric));
+            comparison.verdict == Verdict::Worse || has_number && comparison.difference != 0.0
+        });
+    }
     let baselines: BTreeSet<usize> = all.iter().map(|comparison| comparison.baseline).collect();
     if baselines.is_empty() || (baselines.len() > 1 && !results.factors.is_empty()) || all.len() > ROWS_MAX {
         return Vec::new();

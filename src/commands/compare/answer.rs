@@ -25,7 +25,7 @@ pub(super) fn choice(ranking: &Ranking, gate: &Gate) -> Answer {
         answer.reason("Regression", text);
     }
     if let Some(text) = gate.warning() {
-        answer.reason("Warning", &text);
+        answer.reason("Warning", text);
     }
     answer.next("To judge the change alone, compare only the baseline and your choice.", "");
     answer

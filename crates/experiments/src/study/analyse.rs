@@ -13,6 +13,7 @@ use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
+use super::contrast::rejects_good_release;
 use super::execute::{Sample, assessment, demands};
 use super::plan::Plan;
 use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
@@ -67,7 +68,14 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
         }
     }
 
-    let feasible = |group: &[usize]| acceptable(plan, &points, group, &|point| assessed.get(&point));
+    let feasible = |group: &[usize]| {
+        let mut allowed = acceptable(plan, &points, group, &|point| assessed.get(&point));
+        // A rollout that ships nothing harms nobody, but it is no alternative to one that ships.
+        if allowed.iter().any(|point| !rejects_good_release(&samples[*point])) {
+            allowed.retain(|point| !rejects_good_release(&samples[*point]));
+        }
+        allowed
+    };
     let groups = ranked_groups(plan, samples);
     let goal = plan.goal.as_ref().map(|goal| (plan.index_of(&goal.metric), goal.least));
     let winners = match goal.or_else(|| comparator.default_goal(&groups)) {

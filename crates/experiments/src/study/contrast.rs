@@ -27,6 +27,8 @@ pub struct Contrast {
     pub groups: Vec<Vec<usize>>,
     /// Whether the configurations of some group differ in their load, faults or checks.
     pub has_unequal_demands: bool,
+    /// The configurations that usually roll back a version without defects.
+    pub rejects_good_release: Vec<usize>,
     /// The metric and the target of the SLO, if all configurations have the same.
     pub slo: Option<(String, f64)>,
     /// The curves of each strategy that differs. A series has the name of the family, the subject as its kind, and one
@@ -36,6 +38,11 @@ pub struct Contrast {
 
 fn behaviour(sample: &Sample) -> Option<&Behaviour> {
     sample.evidence.as_ref()?.behaviour.as_ref()
+}
+
+/// Whether most replications of a configuration roll back a version without defects.
+pub(super) fn rejects_good_release(samples: &[Sample]) -> bool {
+    2 * samples.iter().filter_map(behaviour).filter(|behaviour| behaviour.rejects_good_release).count() > samples.len()
 }
 
 /// The entry of `behaviour` for the same strategy as `like`.
@@ -48,6 +55,14 @@ fn design(behaviour: &Behaviour) -> BTreeSet<(&str, u64)> {
     behaviour.strategies.iter().map(|strategy| (strategy.subject.as_str(), strategy.settings)).collect()
 }
 
+/// Whether every parameter changes a strategy, as `pre_vote` and `check_quorum` do. A team can then choose any of the
+/// combinations.
+pub(super) fn varies_only_strategies(samples: &[Vec<Sample>]) -> bool {
+    let designs = BTreeSet::from_iter(samples.iter().filter_map(|samples| behaviour(samples.first()?)).map(design));
+    let loads = BTreeSet::from_iter(samples.iter().map(|samples| demands(samples)));
+    designs.len() == samples.len() && loads.len() == 1
+}
+
 impl Contrast {
     /// Contrasts the configurations whose `samples` gave these `results`.
     pub fn new(plan: &Plan, samples: &[Vec<Sample>], results: &StudyResults) -> Contrast {
@@ -58,17 +73,26 @@ impl Contrast {
 
         let firsts = Vec::from_iter(samples.iter().map(|samples| behaviour(samples.first()?)));
         let known = Vec::from_iter(firsts.iter().copied().flatten());
-        let mut contrast =
-            Contrast { results: results.clone(), groups, has_unequal_demands, slo: None, series: Vec::new() };
+        let mut contrast = Contrast {
+            results: results.clone(),
+            groups,
+            has_unequal_demands,
+            rejects_good_release: (0..samples.len()).filter(|point| rejects_good_release(&samples[*point])).collect(),
+            slo: None,
+            series: Vec::new(),
+        };
         let [first, _, ..] = known[..] else { return contrast };
 
-        // If every parameter changes a strategy, as `pre_vote` and `check_quorum` do, all combinations are alternatives.
-        let designs = BTreeSet::from_iter(known.iter().map(|behaviour| design(behaviour)));
-        let loads = BTreeSet::from_iter(samples.iter().map(|samples| demands(samples)));
-        if contrast.groups.len() > 1 && designs.len() == samples.len() && loads.len() == 1 {
+        if contrast.groups.len() > 1 && varies_only_strategies(samples) {
             contrast.groups = vec![contrast.groups.concat()];
             let merged = analyse(&Plan { groups: contrast.groups.clone(), ..plan.clone() }, samples);
             contrast.results.winners = merged.winners;
+        }
+
+        for (metric, _) in first.workload_slos.iter().take(STRATEGIES_MAX) {
+            contrast.add(metric, samples, &|behaviour| {
+                Some(behaviour.workload_slos.iter().find(|(known, _)| known == metric)?.1)
+            });
         }
 
         let varied = first.strategies.iter().filter(|strategy| {

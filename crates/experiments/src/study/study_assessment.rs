@@ -8,6 +8,7 @@ use sim_core::results::Verdict;
 use sim_core::study::{Point, StudyResults};
 
 use super::analyse::{acceptable, meets_limits};
+use super::contrast::varies_only_strategies;
 use super::execute::{Sample, assessment, demands};
 use super::objectives::Limit;
 use super::plan::Plan;
@@ -50,6 +51,9 @@ impl StudyAssessment {
         let points: Vec<_> = samples.iter().map(|samples| assessment(samples)).collect();
         let demands = Vec::from_iter(samples.iter().map(|samples| demands(samples)));
         let mut groups = alternatives(plan, results, &demands);
+        if varies_only_strategies(samples) {
+            groups = vec![groups.concat()];
+        }
         // A pass names the choice of the first group, which should face the hardest demands and not the lightest.
         groups.sort_by_key(|group| group.iter().filter(|point| passes(&points[**point])).count());
         let all = Vec::from_iter(0..points.len());
