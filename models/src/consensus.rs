@@ -141,6 +141,7 @@ impl ConsensusGroup {
                 .for_each(|(other, distance)| members.set_distance(id(first), id(other), *distance));
         }
         members.run_until(Time::ZERO + AGE);
+        members.clear_decisions();
         let faults = Vec::new();
         let cuts = vec![Members::NONE; places.len()];
         let leader = leader(&members, &cuts);
@@ -238,7 +239,7 @@ impl ConsensusGroup {
     /// Returns the members' decisions about leadership since the start of the run.
     pub(crate) fn decisions(&self) -> Vec<Decision> {
         let start = Time::ZERO + AGE;
-        let in_run = self.group.decisions().iter().filter(|decision| decision.at >= start);
+        let in_run = self.group.decisions().iter();
         in_run.map(|decision| Decision { at: Time::ZERO + decision.at.since(start), ..*decision }).collect()
     }
 

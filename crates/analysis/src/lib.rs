@@ -10,6 +10,7 @@ pub mod behaviour;
 pub mod built_in;
 pub mod cell;
 pub mod derived_metrics;
+mod diagnosis;
 pub mod metrics;
 mod progress;
 mod prometheus_series;

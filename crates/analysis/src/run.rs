@@ -30,6 +30,7 @@ use sim_core::{Seed, SimDuration, Time};
 
 use crate::assessment::{self, Evidence};
 use crate::cell::Cell;
+use crate::diagnosis::{Replay, diagnose};
 use crate::metrics::pod_states::PodHistory;
 use crate::metrics::{self, Replication};
 use crate::record::RunRecord;
@@ -143,7 +144,12 @@ pub(crate) fn run_all(
         }
         _ => assessment::assess(&Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()))),
     };
-    let mut results = results(scenario, kept, &assessment);
+    let replay = |scenario: &Scenario, index| {
+        let setup = Setup { scenario, inputs, seed: seed.replication(index), prepare, stop };
+        let finished = (!interrupted).then(|| setup.replicate((), &|_, _| {}))?;
+        finished.is_complete.then_some(finished.replication)
+    };
+    let mut results = results(scenario, kept, &assessment, &replay);
     report::add_assessment(&mut results, &assessment, interrupted);
     records.retain(|_| !interrupted);
     let evidence = Vec::from_iter(records.iter().filter_map(|record| record.evidence.as_deref()));
@@ -496,7 +502,12 @@ fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Si
 
 /// Combines finished replications, each with its index, into results without checks. The incidents that
 /// made a check fail come first.
-fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>, assessment: &assessment::Assessment) -> Results {
+fn results(
+    scenario: &Scenario,
+    finished: Vec<(u32, Finished)>,
+    assessment: &assessment::Assessment,
+    replay: Replay<'_>,
+) -> Results {
     let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
     let layout = Layout::of(scenario);
     let digest = Digest::combine(finished.iter().map(|run| run.digest));
@@ -521,8 +532,7 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>, assessment: &ass
     let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(indexed, found)| {
         let mut found = found.to_vec();
         metrics::failed_checks::put_first(scenario, assessment, &mut found);
-        let incidents = metrics::explain(&layout, indexed.1, found);
-        (metrics::triggers::attributions(&layout, indexed, &incidents), incidents)
+        diagnose(&layout, indexed, found, replay)
     });
     let (attributions, incidents) = described.unwrap_or_default();
     let mut results = Results {

@@ -35,15 +35,19 @@ pub struct Evaluation {
     pub unscheduled: u32,
 }
 
-/// Why a node pool has no node yet for a pending pod.
+/// Why a node pool has no node yet for a pending pod. Among several pools, the earliest variant is the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeWait {
     /// Nodes have been ordered.
     Provisioning,
-    /// The pool has its maximum size.
-    Maximum,
     /// The provider has no more nodes.
     SoldOut,
+    /// The pods have not been pending for long enough.
+    Delay,
+    /// The cluster has its maximum size.
+    ClusterMaximum,
+    /// The pool has its maximum size.
+    Maximum,
 }
 
 /// The values of something over time. Each entry holds until the next one.

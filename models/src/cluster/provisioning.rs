@@ -9,7 +9,7 @@ use gameday_algorithms::place::{NodeId, ZoneId};
 use gameday_algorithms::self_healing::Cause;
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
-use sim_core::{Rng, SimDuration};
+use sim_core::{Rng, SimDuration, Time};
 
 use super::decisions::NodeWait;
 use super::{Cluster, Command, Pool};
@@ -38,13 +38,23 @@ pub struct Provision {
 #[derive(Clone)]
 pub(crate) struct NodeScaling {
     autoscaler: ClusterAutoscaler,
-    scan_interval: SimDuration,
+    settings: ClusterAutoscalerSettings,
     /// The nodes that have been requested and not delivered yet.
     starting: Vec<Order>,
     next_order: u32,
     /// The zone-specific scale-ups that the control plane has yet to apply: the pool, the node count and the zone's
     /// index in `Pool::places`.
     zonal: Vec<(PoolId, u32, usize)>,
+}
+
+impl NodeScaling {
+    /// The setting that keeps all pools from growing for the pending pods, if there is one.
+    fn hold(&self, now: Time, view: &View<'_>) -> Option<NodeWait> {
+        if (1..=view.nodes.len()).contains(&(self.settings.max_nodes_total as usize)) {
+            return Some(NodeWait::ClusterMaximum);
+        }
+        view.pending.iter().all(|pod| pod.since + self.settings.new_pod_scale_up_delay > now).then_some(NodeWait::Delay)
+    }
 }
 
 /// A node that is being provisioned.
@@ -102,9 +112,9 @@ impl World {
             cluster_autoscaler::Pool { template, min, max, price: pool.provision.price }
         });
         let autoscaler = ClusterAutoscaler::new(settings, pools.collect(), scheduler.filters(), ties);
-        let scan_interval = settings.scan_interval;
+        let settings = settings.clone();
         self.cluster.node_scaling =
-            Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), next_order: 0, zonal: Vec::new() });
+            Some(NodeScaling { autoscaler, settings, starting: Vec::new(), next_order: 0, zonal: Vec::new() });
     }
 
     /// Handles the reclaim notice of a spot node.
@@ -152,10 +162,11 @@ impl World {
         if let (Some(zone), Some(&Action::Add { count, .. })) = (zone, actions.last()) {
             scaling.zonal.push((open[zone].0, count, open[zone].1));
         }
-        cx.after(scaling.scan_interval, Event::ScaleNodes);
+        cx.after(scaling.settings.scan_interval, Event::ScaleNodes);
 
+        let hold = scaling.hold(cx.now, &view);
         for (id, pool) in cluster.pools.entries() {
-            let wait = if pending.is_empty() { None } else { pool.wait(id, &view, &actions) };
+            let wait = if pending.is_empty() { None } else { pool.wait(id, &view, &actions).or(hold) };
             cluster.decision_log.node_pools.entry(id).or_default().set(cx.now, wait);
         }
 
@@ -241,7 +252,7 @@ impl Cluster {
             self.schedule_reclaim(cx, id);
         }
         if let Some(scaling) = &self.node_scaling {
-            cx.after(scaling.scan_interval, Event::ScaleNodes);
+            cx.after(scaling.settings.scan_interval, Event::ScaleNodes);
         }
     }
 

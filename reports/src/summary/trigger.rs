@@ -34,9 +34,11 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
     let name = |event: &Event| event.description.clone();
     let caveat = if found.status == Status::Inferred { " (inferred)" } else { " (inferred, could not be tested)" };
     let began = results.troubles[index].from_s.unwrap_or(0.0);
-    // The incident began at some time within its first sampling interval.
+    // The incident began at some time within its first sampling interval. One that has no start can have begun in any
+    // of the first three, because so short a time before it does not count as healthy.
+    let unknown = if results.troubles[index].from_s.is_some() { 0 } else { 2 };
     let times = results.series.iter().flat_map(|series| &series.groups).take(1).flat_map(|group| &group.t_s);
-    let latest = times.copied().find(|end| *end > began).unwrap_or(began).max(began + LATE_S);
+    let latest = times.copied().filter(|end| *end > began).nth(unknown).unwrap_or(began).max(began + LATE_S);
     let is_late = |event: &Event| event.path.starts_with("faults") && event.at_s > latest;
     let suspects = match found.with_role(Role::Suspect).all(is_late) {
         true => list("Began before", Role::Suspect, &name, ", which may have made it worse, but did not start it"),

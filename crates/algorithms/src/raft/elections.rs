@@ -5,7 +5,7 @@ use sim_core::Time;
 use super::{MemberId, Members, Term};
 
 /// The maximum number of recorded decisions of one group.
-const DECISIONS_MAX: usize = 10_000;
+pub const DECISIONS_MAX: usize = 10_000;
 
 /// Why a member acted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -593,6 +593,12 @@ impl<W: Watch> Group<W> {
         &self.decisions.all
     }
 
+    /// Forgets the decisions so far.
+    #[doc(hidden)]
+    pub fn clear_decisions(&mut self) {
+        self.decisions = Decisions::default();
+    }
+
     /// Samples the duration of a disk operation on a member.
     fn disk(&mut self, id: MemberId, what: Disk) -> SimDuration {
         let span = self.disks[what as usize].draw(&mut self.disk_rng);

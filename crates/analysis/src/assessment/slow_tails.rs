@@ -25,7 +25,10 @@ pub(super) fn slow_share(time: &Distribution, threshold: SimDuration, inputs: &I
             let variance = libm::log1p(cv * cv);
             normal_tail((libm::log(limit / mean.as_secs_f64()) - variance / 2.0) / variance.sqrt())
         }
-        Distribution::Exponential { mean } => gamma_tail(2.0, limit / mean.as_secs_f64()),
+        Distribution::Exponential { mean } => {
+            let means = limit / mean.as_secs_f64();
+            (1.0 + means) * libm::exp(-means)
+        }
         Distribution::Gamma { mean, cv } => {
             let shape = (cv * cv).recip().min(1e12);
             gamma_tail(shape + 1.0, shape * limit / mean.as_secs_f64())

@@ -8,6 +8,7 @@ use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use gameday_spec::text::{self, Outline};
 use models::cluster::ReplicaSetId;
+use models::scale::constraint::{Constraint, Rule};
 use models::spec::Autoscaler;
 use serde::Serialize;
 use sim_core::Time;
@@ -32,7 +33,9 @@ pub(super) fn table(layout: &Layout<'_>, measure: &Measure, end: Time) -> Option
     let mut all = Vec::new();
     for set in decisions.autoscalers.keys() {
         let name = &layout.pods[usize::from(set.0)].name;
-        all.extend(flapping::explain(layout, measure, *set).map(|found| ("autoscaler", name.clone(), found)));
+        all.extend(
+            flapping::explain(layout, measure, *set).into_iter().map(|found| ("autoscaler", name.clone(), found)),
+        );
     }
     for release in decisions.analyses.keys() {
         let name = &layout.releases[usize::from(release.0)];
@@ -64,10 +67,30 @@ pub(super) fn quote(settings: &impl Serialize, path: &str) -> String {
     }
 }
 
-/// The value at `path` within `settings`, on one line. `None` if it is not set.
+/// Quotes the setting behind a decision of an autoscaler, and the one that acts together with it.
+pub(super) fn quote_constraint(settings: &Autoscaler, Constraint { rule, setting }: Constraint) -> String {
+    // An HPA's target for CPU or memory can also be an entry of `metrics`.
+    let is_listed = ["cpu", "memory"].contains(&setting)
+        && value(settings, setting).is_none()
+        && value(settings, "metrics").is_some_and(|list| list != "[]");
+    let quoted = quote(settings, if is_listed { "metrics" } else { setting });
+
+    let companions: &[&str] = match rule {
+        Rule::Tolerance => &["behavior.scale_up.tolerance", "tolerance"],
+        Rule::ScaleIn => &["cooldown_in"],
+        Rule::Averaging => &["panic_threshold"],
+        _ => &[],
+    };
+    match companions.iter().find(|path| value(settings, path).is_some()) {
+        Some(path) => format!("{quoted}, and {}", quote(settings, path)),
+        None => quoted,
+    }
+}
+
+/// The value at `path` within `settings`, on one line. The empty path gives all of them. `None` if it is not set.
 pub(super) fn value(settings: &impl Serialize, path: &str) -> Option<String> {
     let text = text::write("", settings);
-    let span = Outline::parse(&text).ok()?.span(path)?;
+    let span = if path.is_empty() { 0..text.len() } else { Outline::parse(&text).ok()?.span(path)? };
 
     let lines = text[span].lines().map(str::trim).filter(|line| !line.ends_with(": None,"));
     let mut value = Vec::from_iter(lines).join(" ");

@@ -3,7 +3,7 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::Target;
-use models::spec::Impact;
+use models::spec::{Disruption, Impact};
 use sim_core::results::Table;
 
 /// One row for each injection of a partition. `None` if there was none.
@@ -17,6 +17,8 @@ pub fn table(layout: &Layout<'_>, measure: &Measure) -> Option<Table> {
 
         let target = &fault.target;
         let [one, other] = [target, &fault.from].map(|side| side.describe().unwrap_or_else(|| "the rest".to_owned()));
+        let is_one_way = matches!(&fault.what, Disruption::Partition(partition) if partition.one_way);
+        let direction = if is_one_way { " in one direction" } else { "" };
         rows.push(vec![
             record.begun.as_secs_f64().to_string(),
             record.ended.map(|ended| ended.as_secs_f64().to_string()).unwrap_or_default(),
@@ -24,7 +26,7 @@ pub fn table(layout: &Layout<'_>, measure: &Measure) -> Option<Table> {
             target.region.clone().unwrap_or_default(),
             target.zone_number().map(|zone| zone.to_string()).unwrap_or_default(),
             part(&fault.from),
-            format!("{one} is cut off from {other}"),
+            format!("{one} is cut off from {other}{direction}"),
         ]);
     }
     (!rows.is_empty()).then(|| Table::new("partitions", "from_s,to_s,part,region,zone,other_part,description", rows))

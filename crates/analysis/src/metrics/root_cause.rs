@@ -237,8 +237,12 @@ impl<'a> Analysis<'a> {
         let budget = objective
             .filter(|objective| objective.slow_budget == SlowBudget::Unstated)
             .and_then(|objective| objective.failure_budget);
-        let is_about_failures =
-            incident.late == 0 || budget.is_some_and(|budget| incident.failed as f64 > budget * incident.ended as f64);
+        let misses_budget = workload.zip(budget).is_some_and(|(id, budget)| {
+            let total = self.measure.workloads[usize::from(id.0)].total();
+            total.failed() as f64 > budget * total.ended() as f64
+        });
+        let is_about_failures = incident.late == 0
+            || misses_budget && budget.is_some_and(|budget| incident.failed as f64 > budget * incident.ended as f64);
         let count = |bad: &BadRequests| if is_about_failures { bad.failed as f64 } else { bad.all() };
         let met = links(affected.map(|((cause, _), bad)| (Some(*cause), count(bad))));
         let (why, root) = self.explain_links(met, workload, &triggers::reached(self.layout, self.topology, incident));

@@ -321,7 +321,7 @@ class SystemMap {
       const width = 2 + Math.round(13 * Math.sqrt(load / peak));
       put(pipe, { 'stroke-width': width });
       put(flow, { 'stroke-width': load ? 2 + width / 6 : 0 });
-      put(label, isCut ? 'cut' : calls.length ? (calls[0].isEstimate ? '~' : '') + rate(load) : 'uses');
+      put(label, isCut ? 'partition' : calls.length ? (calls[0].isEstimate ? '~' : '') + rate(load) : 'uses');
       put(element, { 'data-health': isSilent || isCut ? 'bad' : health(bad), 'aria-label': `link ${link.name}, ${label.textContent}${bad > 0 ? `, ${percent(bad)} ${badLabel(calls)}` : ''}` });
     });
     return element;

@@ -18,6 +18,10 @@ pub enum Rule {
     StepLimit,
     /// It wanted more replicas, but had to wait.
     Cooldown,
+    /// The load had risen, but its mean over a longer window had not.
+    Averaging,
+    /// Work was waiting at zero replicas, but the next poll was not due.
+    Polling,
     /// Its metric was above the target, but within the tolerance.
     Tolerance,
     /// Its metric was above the target, and it asked for proportionally more replicas.

@@ -192,7 +192,7 @@ impl PodAutoscaler {
         self.constraint = Some(if wanted > most {
             Rule::StepLimit.of("max_scale_up_rate")
         } else if burst > wanted.max(ready) {
-            Rule::Cooldown.of("stable_window")
+            Rule::Averaging.of("stable_window")
         } else {
             Rule::Target.of("target")
         });

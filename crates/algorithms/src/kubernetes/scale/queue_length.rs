@@ -221,7 +221,7 @@ impl Scale for QueueScaler {
 
         let has_work = self.unserved.is_some_and(|queued| queued as f64 > self.settings.activation * 1e3);
         self.constraint = match (reading.desired, decision.replicas) {
-            (0, 0) if has_work => Some(Rule::Cooldown.of("polling")),
+            (0, 0) if has_work => Some(Rule::Polling.of("polling")),
             (0, 0) => Some(Rule::Target.of("activation")),
             (_, 0) => Some(Rule::ScaleIn.of("cooldown")),
             _ => self.hpa.constraint().map(|constraint| match constraint.rule {

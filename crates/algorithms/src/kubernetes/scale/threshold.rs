@@ -234,8 +234,11 @@ impl Scale for StepScaler {
             _ => reason,
         };
 
-        let wants_more = matches!(constraint.rule, Rule::Cooldown | Rule::StepLimit);
-        self.constraint = Some(if wants_more && replicas == max { Rule::Maximum.of("max") } else { constraint });
+        self.constraint = Some(match constraint.rule {
+            Rule::Cooldown | Rule::StepLimit if replicas == max => Rule::Maximum.of("max"),
+            Rule::ScaleIn if replicas >= reading.desired => Rule::Target.of("above"),
+            _ => constraint,
+        });
         Decision::new(replicas, reason)
     }
 

@@ -3,8 +3,8 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use models::cluster::ReleaseId;
-use models::rollout::Phase;
 use models::rollout::analysis::{Measured, Measurement};
+use models::rollout::{Phase, Rollout};
 
 use super::Explained;
 
@@ -21,30 +21,45 @@ pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, releas
     }
 
     let rollout = |measurement: &Measurement| ends.partition_point(|end| *end < measurement.at);
-    let name = &layout.releases[usize::from(release.0)];
-    measurements.chunk_by(|a, b| rollout(a) == rollout(b)).map(|rounds| describe(name, rounds)).collect()
+    measurements
+        .chunk_by(|a, b| rollout(a) == rollout(b))
+        .map(|rounds| describe(layout, measure, release, rounds))
+        .collect()
 }
 
-fn describe(release: &str, rounds: &[Measurement]) -> Explained {
+fn describe(layout: &Layout<'_>, measure: &Measure, id: ReleaseId, rounds: &[Measurement]) -> Explained {
+    let release = &layout.releases[usize::from(id.0)];
+    let mut checks =
+        layout.scenario.releases[usize::from(id.0)].rollout.as_ref().map(Rollout::checks).unwrap_or_default();
+    checks.dedup();
+
     let last = rounds[rounds.len() - 1];
-    let decisive = rounds.iter().rfind(|round| round.result != Measured::Successful).unwrap_or(&last);
+    // A rollout that went on after a failed measurement tolerated it. One that went on without data was judged later.
+    let failed = rounds.iter().rfind(|round| matches!(round.result, Measured::Failed(_)));
+    let decisive = failed.filter(|_| last.result == Measured::Successful).unwrap_or(&last);
     let Measurement { result, requests, min_requests, interval, failure_limit: (limit, value), .. } = *decisive;
     let alike = rounds.iter().filter(|round| std::mem::discriminant(&round.result) == std::mem::discriminant(&result));
     let count = format!("{} of {} measurements", alike.count(), rounds.len());
 
+    let before = measure.releases.log.iter().rfind(|(at, other, _)| *other == id && *at < decisive.at);
+    let weight = before.and_then(|(.., entry)| entry.share).map(|share| format!("its weight is {share}%, "));
+    let weight = weight.unwrap_or_default();
+
     let (kind, claim, settings) = match result {
-        Measured::Successful => {
-            ("analysis passed", format!("{release} passed {count}"), "its `checks` found no fault".to_owned())
-        }
+        Measured::Successful => (
+            "analysis passed",
+            format!("{release} passed {count}"),
+            format!("`checks` is {}", super::value(&checks, "").unwrap_or_default()),
+        ),
         Measured::Failed(_) => (
             "analysis failed",
             format!("{release} failed {count}"),
-            format!("`interval` is {interval}, and `{limit}` is {value}"),
+            format!("{weight}`interval` is {interval}, and `{limit}` is {value}"),
         ),
         Measured::Inconclusive if requests < min_requests => (
             "canary without traffic",
             format!("the canary {release} had too few requests in {count} ({requests} in the last)"),
-            format!("`min_requests` is {min_requests}, and `interval` is {interval}"),
+            format!("{weight}`min_requests` is {min_requests}, and `interval` is {interval}"),
         ),
         Measured::Inconclusive => (
             "inconclusive analysis",

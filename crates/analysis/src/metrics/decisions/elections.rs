@@ -4,7 +4,7 @@ use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use models::consensus::{ConsensusGroupId, RaftGroup};
 use models::raft::MemberId;
-use models::raft::elections::{Decision, Reason};
+use models::raft::elections::{DECISIONS_MAX, Decision, Reason};
 use sim_core::Time;
 
 use super::Explained;
@@ -26,6 +26,9 @@ pub(in crate::metrics) fn explain(
     let log = &leaders.log.0;
     let mut found = Vec::new();
     for (index, &(from, _)) in log.iter().enumerate() {
+        if decisions.len() == DECISIONS_MAX && decisions.last().is_some_and(|last| last.at < from) {
+            break;
+        }
         if index == 0 || log[index - 1].1.is_some() {
             let to = log[index..].iter().find(|(_, leader)| leader.is_some()).map_or(end, |(at, _)| *at);
             let led_since = log[index.saturating_sub(1)].0;
@@ -57,8 +60,8 @@ impl Group<'_> {
 
         for decision in early.clone().filter(|decision| decision.at <= from) {
             if let Reason::HigherTerm(member, term) = decision.reason
-                && self.was_cut_off(member, decision.at)
                 && !raft.pre_vote
+                && self.was_cut_off(member, decision.at)
             {
                 let claim =
                     format!("member {member} of {name} returns with the higher term {term}, and deposes the leader");
@@ -66,6 +69,13 @@ impl Group<'_> {
             }
         }
 
+        // With a quorum, a period without a leader is either short or full of failed elections.
+        let is_long = to > from + longest * 3;
+        let no_quorum = (
+            "no quorum",
+            format!("{name} cannot elect a leader, because no majority of its members is up and connected"),
+            format!("`members` is {members}"),
+        );
         let Some(opening) =
             early.clone().find(|decision| decision.has_quorum && !matches!(decision.reason, Reason::HigherTerm(..)))
         else {
@@ -73,9 +83,8 @@ impl Group<'_> {
                 let claim = format!("the leader of {name} hears from no majority, but does not step down");
                 return Some(("no quorum", claim, "`check_quorum` is false".to_owned()));
             }
-            early.find(|decision| !decision.has_quorum && decision.at >= from)?;
-            let claim = format!("{name} cannot elect a leader, because no majority of its members is connected");
-            return Some(("no quorum", claim, format!("`members` is {members}")));
+            let lacks_quorum = is_long || early.any(|decision| !decision.has_quorum && decision.at >= from);
+            return lacks_quorum.then_some(no_quorum);
         };
 
         let retries = decisions.filter(|decision| decision.has_quorum && decision.reason == Reason::NoLeader).count();
@@ -84,9 +93,11 @@ impl Group<'_> {
                 "failed elections",
                 format!("elections in {name} time out before a candidate wins, {retries} times in a row"),
             ),
-            Reason::LeaderSilent(leader) if opening.connected.contains(leader) && opening.at <= from => {
-                ("needless election", format!("members of {name} start an election, because their leader is too slow"))
-            }
+            reason if is_long && retries < 2 || reason == Reason::NoLeader => return Some(no_quorum),
+            Reason::LeaderSilent(leader) if opening.connected.contains(leader) && opening.at <= from => (
+                "needless election",
+                format!("members of {name} start an election, because the network or the disk delays their leader"),
+            ),
             Reason::NoQuorum | Reason::QuorumUnchecked => (
                 "needless election",
                 format!("the leader of {name} is replaced, because its followers respond too late"),

@@ -1,14 +1,15 @@
 //! Finds autoscalers that flap: they undo their own scale-ins, although the load has not changed.
 
-use gameday_engine::measure::Measure;
 use gameday_engine::measure::cluster::Scaling;
+use gameday_engine::measure::{Measure, ServiceMeter};
 use gameday_spec::layout::Layout;
 use models::cluster::ReplicaSetId;
 use models::spec::Autoscaler;
+use models::world::Gauge;
 use sim_core::stats::mean;
 use sim_core::{SimDuration, Time};
 
-use super::{Explained, autoscaler, quote};
+use super::{Explained, autoscaler, quote_constraint};
 
 pub(in crate::metrics) const KIND: &str = "autoscaler flapping";
 
@@ -26,41 +27,56 @@ pub(in crate::metrics) fn scalings(measure: &Measure, set: ReplicaSetId) -> Vec<
     measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.replica_set == set).copied().collect()
 }
 
-pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, set: ReplicaSetId) -> Option<Explained> {
+/// One explanation for each period in which the autoscaler flaps.
+pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, set: ReplicaSetId) -> Vec<Explained> {
     let pods = &layout.pods[usize::from(set.0)];
-    let steps = &measure.services[usize::from(pods.service.0)].calls.steps;
-    let load = |at: Time| {
-        let first = steps.partition_point(|step| step.end + LOAD_WINDOW <= at);
-        let before = steps[first..].iter().take_while(|step| step.start() < at);
-        mean(before.map(|step| step.begun as f64 / step.length.as_secs_f64()))
+    let meter = &measure.services[usize::from(pods.service.0)];
+    let settings = autoscaler(layout, set);
+    // Jobs have a pod for each run, so they are meant to come and go.
+    let Some(evaluations) =
+        measure.cluster.decisions.autoscalers.get(&set).filter(|_| !matches!(settings, Autoscaler::Jobs(_)))
+    else {
+        return Vec::new();
     };
 
     let mut reversals = Vec::new();
     for pair in scalings(measure, set).windows(2) {
         let [(removed_at, removal), (added_at, addition)] = [pair[0], pair[1]];
         let is_reversal = (1..removal.from).contains(&removal.to) && addition.to > addition.from;
-        let [before, after] = [load(removed_at), load(added_at)];
-        if is_reversal && added_at.since(removed_at) <= UNDONE_WITHIN && before.max(after) <= STEADY * before.min(after)
-        {
-            reversals.push((removed_at, added_at));
+        if is_reversal && added_at.since(removed_at) <= UNDONE_WITHIN {
+            let mut loads = load(meter, removed_at).into_iter().zip(load(meter, added_at));
+            if loads.all(|(before, after)| before.max(after) <= STEADY * before.min(after)) {
+                reversals.push((removed_at, added_at));
+            }
         }
     }
-    if reversals.len() < REVERSALS_MIN || matches!(autoscaler(layout, set), Autoscaler::Jobs(_)) {
-        return None;
-    }
 
-    let from = reversals[0].0;
-    let (_, evaluation) = measure.cluster.decisions.autoscalers.get(&set)?.at(from)?;
-    let settings = evaluation.constraint.map(|constraint| quote(autoscaler(layout, set), constraint.setting));
-    Some(Explained {
-        from,
-        to: reversals[reversals.len() - 1].1,
-        kind: KIND,
-        claim: format!(
-            "the autoscaler of {} is flapping, and undoes {} scale-ins at a steady load",
-            pods.name,
-            reversals.len()
-        ),
-        settings: settings.unwrap_or_default(),
-    })
+    let mut found = Vec::new();
+    let periods = reversals.chunk_by(|earlier, later| later.0.since(earlier.1) <= UNDONE_WITHIN * 2);
+    for period in periods.filter(|period| period.len() >= REVERSALS_MIN) {
+        let from = period[0].0;
+        let constraint = evaluations.at(from).and_then(|(_, evaluation)| evaluation.constraint);
+        found.push(Explained {
+            from,
+            to: period[period.len() - 1].1,
+            kind: KIND,
+            claim: format!(
+                "the autoscaler of {} is flapping, and undoes {} scale-ins at a steady load",
+                pods.name,
+                period.len()
+            ),
+            settings: constraint.map(|constraint| quote_constraint(settings, constraint)).unwrap_or_default(),
+        });
+    }
+    found
+}
+
+/// The calls per second of a service just before `at`, and the cores that they used.
+fn load(meter: &ServiceMeter, at: Time) -> [f64; 2] {
+    let steps = &meter.calls.steps;
+    let first = steps.partition_point(|step| step.end + LOAD_WINDOW <= at);
+    let before = steps[first..].iter().take_while(|step| step.start() < at);
+    let cores = meter.gauges[Gauge::Working as usize].steps.iter().skip(first).take(before.clone().count());
+
+    [mean(before.map(|step| step.begun as f64 / step.length.as_secs_f64())), mean(cores.map(|(_, cores)| *cores))]
 }

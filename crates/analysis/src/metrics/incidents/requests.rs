@@ -50,6 +50,8 @@ const OF_ALL: f64 = 0.001;
 /// A period that does not reach `OF_ALL` is still large enough for an incident if it reaches both of these minimums:
 /// (fraction of its requests that are bad, duration in seconds).
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
+/// A period of at most this many seconds is a burst.
+const BURST_MAX_S: f64 = 10.0;
 /// A period before or after an incident counts as healthy only if it has enough traffic to tell: at the incident's
 /// error rate, it would have had at least this many bad requests.
 const EXPECTED_MIN: f64 = 5.0;
@@ -145,7 +147,7 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
     reported
 }
 
-pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+pub(crate) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
     let begins_before_end =
         |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
     begins_before_end(a, b) && begins_before_end(b, a)
@@ -254,8 +256,8 @@ impl<'a> Stream<'a> {
         let lasted = self.seconds(steps);
         let all = self.meter.steps.iter().map(|step| step.begun).sum::<u64>() as f64;
         let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
-        // A burst is judged as if it filled one interval of the minimum duration, however it was sampled.
-        let is_burst = lasted < OF_PERIOD.1 || lasted <= self.two_steps();
+        // A burst is judged as if it filled one interval of the minimum duration.
+        let is_burst = lasted <= BURST_MAX_S;
         let depth = if is_burst { count.rate() * lasted / OF_PERIOD.1 } else { count.rate() };
         let is_deep = depth >= OF_PERIOD.0;
         let is_outage = count.rate() >= OUTAGE.0 && count.bad >= OUTAGE.1 && lasted >= OUTAGE.2;

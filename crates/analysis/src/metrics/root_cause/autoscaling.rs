@@ -11,12 +11,13 @@ use models::cluster::{PoolId, ReplicaSetId, Unready};
 use models::requests::attribution::Part;
 use models::scale::constraint::{Constraint, Rule};
 use models::service::ServiceId;
+use models::spec::Autoscaler;
 use models::world::Gauge;
 use sim_core::root_cause::{Cause, Evidence};
 use sim_core::{SimDuration, Time};
 
 use super::{Analysis, LIKELY, REPLICA_PRESENT, name, ranked};
-use crate::metrics::decisions::{autoscaler, flapping, quote, value};
+use crate::metrics::decisions::{autoscaler, flapping, quote, quote_constraint, value};
 
 /// The number of evenly spaced instants at which a shortage is examined.
 const INSTANTS: u32 = 200;
@@ -63,6 +64,11 @@ impl Analysis<'_> {
         let start = self.overloaded(id).map_or(self.during.start, |steps| steps.start.min(self.during.start));
         let steps = start..self.during.end;
         let shortages = self.shortages(id, &steps, has_backlog);
+
+        // If most of the time there were replicas to spare, requests queued for another reason, such as a hot key.
+        if self.overloaded(id).is_none() && (shortages.len() as f64) < LIKELY * f64::from(INSTANTS) {
+            return None;
+        }
 
         let mut main = Vec::new();
         let mut all = Vec::new();
@@ -136,14 +142,23 @@ impl Analysis<'_> {
             return Vec::from_iter((at.as_secs_f64() < period_s).then_some(Obstacle::Period));
         };
         let Evaluation { desired, constraint, ready, .. } = evaluation;
+        // At the maximum, no other setting could have added a replica.
+        let constraint = if desired >= limits.max { Some(Rule::Maximum.of("max")) } else { constraint };
         let rule = constraint.map(|constraint| constraint.rule);
         let decision = Obstacle::Decision(constraint);
         let is_enough = f64::from(desired) >= needed;
 
-        if at.since(since).as_secs_f64() % period_s > FRESH_S && !is_enough && rule != Some(Rule::Maximum) {
-            let is_held = matches!(rule, Some(Rule::Cooldown | Rule::Schedule));
-            return vec![if is_held { decision } else { Obstacle::Period }];
+        // KEDA's `polling` matters only at zero replicas, where it is the recorded reason.
+        let has_own_period = !matches!(autoscaler(self.layout, set), Autoscaler::QueueLength(_));
+        let is_stale = at.since(since).as_secs_f64() % period_s > FRESH_S.min(age_s);
+        let next = cluster.decisions.autoscalers[&set].at(at + limits.period.1);
+        let is_last = at + limits.period.1 > self.replication.end && period_s > FRESH_S;
+        let acts_next = is_last || next.is_some_and(|(_, next)| next.desired > desired);
+        let is_held = matches!(rule, Some(Rule::Cooldown | Rule::Schedule | Rule::Maximum));
+        if has_own_period && is_stale && acts_next && !is_enough && !is_held {
+            return vec![Obstacle::Period];
         }
+
         // The pods may have become ready since the evaluation.
         if ready >= desired || shortage.serving + REPLICA_PRESENT >= f64::from(desired) {
             let metrics = &self.layout.scenario.cluster().metrics;
@@ -172,8 +187,7 @@ impl Analysis<'_> {
         if 2 * evaluation.unscheduled >= evaluation.desired - evaluation.ready {
             let pools = cluster.decisions.node_pools.iter();
             let waits = pools.filter_map(|(pool, changes)| Some((changes.at(shortage.at)?.1?, *pool)));
-            // A pool at its maximum matters only if no other pool was meant to grow.
-            return Some(Obstacle::Nodes(waits.min_by_key(|(wait, _)| (*wait == NodeWait::Maximum, *wait))));
+            return Some(Obstacle::Nodes(waits.min()));
         }
 
         let is_over_quota = cluster.unready.contains(&(shortage.set, Unready::OverQuota));
@@ -218,17 +232,9 @@ impl Analysis<'_> {
 
         let (kind, what, quoted) = match obstacle {
             Obstacle::Decision(None) => ("autoscaler target", "asks for too few replicas", None),
-            Obstacle::Decision(Some(Constraint { rule, setting })) => {
-                let (kind, what) = describe_rule(rule);
-                // An HPA's target for CPU or memory can also be an entry of `metrics`.
-                let is_listed = ["cpu", "memory"].contains(&setting)
-                    && value(settings, setting).is_none()
-                    && value(settings, "metrics").is_some_and(|list| list != "[]");
-                let mut quoted = quote(settings, if is_listed { "metrics" } else { setting });
-                if rule == Rule::Tolerance {
-                    quoted = format!("{quoted}, and {}", quote(settings, "tolerance"));
-                }
-                (kind, what, (rule != Rule::NoMetric).then_some(quoted))
+            Obstacle::Decision(Some(constraint)) => {
+                let (kind, what) = describe_rule(constraint.rule);
+                (kind, what, (constraint.rule != Rule::NoMetric).then(|| quote_constraint(settings, constraint)))
             }
             Obstacle::Period => {
                 let quoted = settings.limits().map(|limits| quote(settings, limits.period.0));
@@ -242,13 +248,27 @@ impl Analysis<'_> {
             Obstacle::Startup => {
                 let paths = ["pod.pull", "pod.startup", "probes.readiness.initial_delay"].into_iter();
                 let delays = paths.filter(|path| value(self.service(id), path).is_some_and(|value| value != "0s"));
-                let quoted = Vec::from_iter(delays.map(|path| quote(self.service(id), path))).join(", and ");
+                let horizon = value(settings, "horizon").map(|_| quote(settings, "horizon"));
+                let quoted =
+                    Vec::from_iter(delays.map(|path| quote(self.service(id), path)).chain(horizon)).join(", and ");
                 ("pod startup", "waits for new pods to become ready", Some(quoted).filter(|text| !text.is_empty()))
             }
-            Obstacle::Nodes(None) => ("unschedulable", "adds pods for which no node has room", None),
+            Obstacle::Nodes(None) => {
+                let scans = &scenario.cluster().node_autoscaler;
+                let quoted = (scans.scan_interval.as_secs_f64() > FRESH_S).then(|| quote(scans, "scan_interval"));
+                ("unschedulable", "adds pods for which no node has room", quoted)
+            }
             Obstacle::Nodes(Some((wait, pool))) => {
                 let (name, pool) = scenario.nodes.get_index(usize::from(pool.0)).expect("the pool exists");
                 let (kind, what, path) = match wait {
+                    NodeWait::Delay => (
+                        "node provisioning",
+                        "waits for the cluster autoscaler to order nodes",
+                        "new_pod_scale_up_delay",
+                    ),
+                    NodeWait::ClusterMaximum => {
+                        ("node pool maximum", "adds pods, but the cluster is at its maximum", "max_nodes_total")
+                    }
                     NodeWait::Provisioning => ("node provisioning", "waits for new nodes", "provision"),
                     NodeWait::Maximum => {
                         ("node pool maximum", "adds pods, but their node pool is at its maximum", "scale")
@@ -257,7 +277,11 @@ impl Analysis<'_> {
                         ("nodes sold out", "adds pods, but the provider has no more nodes", "capacity")
                     }
                 };
-                (kind, what, Some(format!("{} in the pool {name}", quote(pool, path))))
+                let quoted = match wait {
+                    NodeWait::Delay | NodeWait::ClusterMaximum => quote(&scenario.cluster().node_autoscaler, path),
+                    _ => format!("{} in the pool {name}", quote(pool, path)),
+                };
+                (kind, what, Some(quoted))
             }
         };
         (kind, format!("the autoscaler of {service} {what}"), quoted)
@@ -269,12 +293,12 @@ fn describe_rule(rule: Rule) -> (&'static str, &'static str) {
     match rule {
         Rule::Maximum => ("autoscaler maximum", "is at its maximum"),
         Rule::StepLimit => ("autoscaler step limit", "is held back by its step limit"),
-        Rule::Proportional => {
-            ("autoscaler step limit", "is limited to small steps, because its target leaves little headroom")
-        }
+        Rule::Proportional => ("autoscaler step limit", "scales out in steps that its target limits"),
         Rule::Cooldown => ("autoscaler cooldown", "waits for a cooldown before it adds replicas"),
+        Rule::Averaging => ("autoscaler period", "reacts late, because it averages the load over a long window"),
+        Rule::Polling => ("autoscaler period", "waits for its next poll"),
         Rule::Tolerance => ("autoscaler target", "adds no replicas, because its metric is within the tolerance"),
-        Rule::Target => ("autoscaler target", "sees no need for more replicas"),
+        Rule::Target => ("autoscaler target", "asks for too few replicas"),
         Rule::Schedule => ("autoscaler schedule", "has too few replicas in its schedule"),
         Rule::ScaleIn => ("scale-in", "removes replicas that are still needed"),
         Rule::NoMetric => ("missing metric", "has no metric"),

@@ -59,6 +59,7 @@ impl Analysis<'_> {
         };
         let is_idle = self.service(id).hpas().any(|(_, hpa)| reads_cpu(hpa))
             && !self.scales_up(id)
+            && self.unschedulable(id).is_none()
             && self.autoscaler_maximum(id).is_none()
             && self.blocked_hpa(id).is_none();
         is_idle.then(|| Evidence::Seen("its HPA reads only CPU usage, and adds no replica".to_owned()))

@@ -76,7 +76,7 @@ impl Analysis<'_> {
         let kinds = ["overload", "scale-in", "warm-up", Kind::Refused.label(), Kind::Reset.label()];
         let Some(id) = self.scaled_service(root).filter(|_| kinds.contains(&root.kind.as_str())) else { return false };
 
-        let mut all = self.layout.pods_of(id).filter_map(|set| flapping::explain(self.layout, self.measure, set));
+        let mut all = self.layout.pods_of(id).flat_map(|set| flapping::explain(self.layout, self.measure, set));
         let Some(found) = all.find(|found| self.overlaps(found, 0.0)) else { return false };
         chain.push(self.decision_cause(&found, Part::Service(id)));
         true
@@ -114,7 +114,12 @@ impl Analysis<'_> {
             self.measure.releases.log.iter().take_while(|(at, ..)| at.as_secs_f64() < self.time(self.during.start + 1));
         let release = |id: &ReleaseId| &self.layout.scenario.releases[usize::from(id.0)];
         let Some((since, id, _)) = log.filter(|(_, id, _)| release(id).service == root.at).last() else { return };
-        let is_blamed = root.claim.contains(&format!("{} {}", root.at, release(id).version.name));
+        let is_blamed = self.steps().iter().flat_map(|step| step.bad.keys()).any(|(cause, _)| {
+            let pods = cause.version.map(|set| &self.layout.pods[usize::from(set.0)]);
+            pods.is_some_and(|pods| {
+                pods.service == self.layout.service(&root.at) && pods.version == release(id).version.name
+            })
+        }) && release(id).version.is_faulty();
 
         let rollouts = analyses::explain(self.layout, self.measure, *id);
         let found = rollouts.iter().find(|found| found.to >= *since).or(rollouts.last());

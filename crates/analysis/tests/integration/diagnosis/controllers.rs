@@ -173,6 +173,32 @@ fn the_root_cause_names_the_harmful_setting() {
     assert_eq!(missed, [0_u64; 0]);
 }
 
+#[test]
+fn a_coarse_sampling_interval_gives_the_same_root_cause() {
+    for case in [4, 11, 15, 18].map(generate) {
+        let fields = case.fields.replace('$', &case.harmful);
+        assert_eq!(
+            root_cause(&simulate(&format!(r#"sample_every: "1min", {fields}"#))),
+            root_cause(&simulate(&fields))
+        );
+    }
+}
+
+#[test]
+fn a_setting_that_cannot_help_is_not_blamed() {
+    for (autoscaler, expected) in [
+        (r#"Scheduled(min: 4, max: 5, steps: [("0s", 16)])"#, "`max` is 5"),
+        (r#"Hpa(min: 4, max: 4, cpu: "95%")"#, "`max` is 4"),
+        (r#"QueueLength(min: 4, max: 60, average: 50.0, polling: "5min")"#, "`average` is 50"),
+    ] {
+        let root = root_cause(&simulate(&surge(5, autoscaler, "5s", "")));
+        assert!(root.contains(expected), "{root}");
+    }
+
+    let fault = r#"(what: LoseMembers, target: (component: "kv", count: 3), when: At("61s"), lasts: "20s")"#;
+    assert_eq!(decisions(&simulate(&store("", fault))), ["no quorum"]);
+}
+
 fn decisions(results: &Results) -> Vec<&str> {
     results.entries("decisions", ["kind"]).concat()
 }
