@@ -1,0 +1,79 @@
+"""One run of the schedule on standard input. Prints its results as JSON.
+
+record.py starts this as the first process of new PID, mount and network namespaces. However it ends, the kernel then
+removes every process, device and file that it created.
+"""
+
+import asyncio
+import json
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import load
+from members import Cluster
+from network import Router
+from schedules import Fault, Schedule, parse
+
+SETTLE_SECONDS = 3
+# `ip netns` keeps its names here, so one private tmpfs holds both them and etcd's data.
+STATE = Path("/run")
+
+
+async def inject(fault: Fault, cluster: Cluster, router: Router, start: float) -> None:
+    await asyncio.sleep(start + fault.start_seconds - time.monotonic())
+    targets = cluster.resolve(fault.target)
+    running = cluster.running.intersection(targets)
+    end = time.monotonic() + fault.seconds
+
+    if fault.kind == "kill":
+        await asyncio.gather(*map(cluster.kill, running))
+        await asyncio.sleep(end - time.monotonic())
+        await asyncio.gather(*map(cluster.start, running))
+    elif fault.kind == "pause":
+        processes = [cluster.processes[member] for member in running]
+        for process in processes:
+            process.send_signal(signal.SIGSTOP)
+        await asyncio.sleep(end - time.monotonic())
+        for process in processes:
+            process.send_signal(signal.SIGCONT)
+    else:
+        router.faults.append((fault, targets))
+        await asyncio.sleep(end - time.monotonic())
+        router.faults.remove((fault, targets))
+
+
+async def run(schedule: Schedule, repetition: int) -> dict[str, object]:
+    router = Router(schedule.members, random.Random(f"loss {schedule.seed} {repetition}"))
+    cluster = Cluster(schedule.members, STATE)
+    await asyncio.gather(*map(cluster.start, cluster.members))
+    for member in cluster.members:
+        if error := await load.put(member, "ready"):
+            raise RuntimeError(f"member {member} did not become ready: {error}")
+    await asyncio.sleep(SETTLE_SECONDS)
+
+    arrivals = random.Random(f"writes {schedule.seed}")
+    first_term = max(cluster.leaders())
+    start = time.monotonic()
+    async with asyncio.TaskGroup() as group:
+        faults = [group.create_task(inject(fault, cluster, router, start)) for fault in schedule.faults]
+        sending = group.create_task(load.send(cluster, arrivals, start, schedule.seconds))
+        await asyncio.sleep(schedule.seconds)
+        elections = sum(term > first_term for term in cluster.leaders())
+        writes = await sending
+        for task in faults:
+            task.cancel()
+
+    cluster.check_alive()
+    return {"elections": elections, **load.summarise(writes)}
+
+
+if __name__ == "__main__":
+    if os.getpid() != 1:
+        sys.exit("run.py needs namespaces of its own: use record.py")
+    subprocess.run(["mount", "--no-mtab", "-t", "tmpfs", "tmpfs", STATE], check=True)
+    print(json.dumps(asyncio.run(run(parse(sys.stdin.read()), int(sys.argv[1])))))
