@@ -20,7 +20,7 @@ use sim_core::units::Ratio;
 use sim_core::{Distribution, SimDuration, metric};
 
 use super::random_faults::{MANY_DRAWS, SOME_DRAWS};
-use super::slow_tails::slow_share;
+use super::slow_tails::overrun_share;
 use crate::metrics::Replication;
 
 /// Pods are not interchangeable if the busiest has this many times the mean load, beyond the noise of its count.
@@ -29,7 +29,7 @@ const UNEVEN_LOAD: f64 = 1.6;
 const NOISE: f64 = 3.0;
 /// A service has a standing queue if this many requests wait per replica in a quarter of the sampling intervals.
 const STANDING_QUEUE: f64 = 0.5;
-/// A step can stall its service if the share of its time in slow executions is this fraction of the error budget.
+/// A step can stall its service if the share of its time beyond the threshold is this fraction of the error budget.
 const STALL_OF_BUDGET: f64 = 0.05;
 /// The error budget of a workload that states none for slow requests.
 const BUDGET_DEFAULT: f64 = 0.01;
@@ -196,7 +196,7 @@ fn has_unseen_stall(scenario: &Scenario, inputs: &Inputs, replication: &Replicat
         for steps in service.endpoints.values() {
             walk("", steps, &mut |_, step| {
                 if let Step::Work(time) | Step::Sleep(time) = step {
-                    has_long_step |= slow_share(time, threshold, inputs) > STALL_OF_BUDGET * budget;
+                    has_long_step |= overrun_share(time, threshold, inputs) > STALL_OF_BUDGET * budget;
                 }
             });
         }

@@ -4,8 +4,18 @@ use gameday_spec::inputs::Inputs;
 use sim_core::dist::Recording;
 use sim_core::{Distribution, SimDuration};
 
+/// The number of points at which `overrun_share` evaluates the tail.
+const POINTS: u32 = 100;
+
+/// The fraction of a step's total time by which its executions overrun `threshold`. For example, a stall of 1.2 s makes
+/// only the requests of its first 0.2 s wait longer than 1 s.
+pub(super) fn overrun_share(time: &Distribution, threshold: SimDuration, inputs: &Inputs) -> f64 {
+    let multiples = (1..=POINTS).map(|point| f64::from(POINTS) / f64::from(point));
+    sim_core::stats::mean(multiples.map(|multiple| slow_share(time, threshold.scale(multiple), inputs)))
+}
+
 /// An upper estimate of the fraction of a step's total time that is spent in executions longer than `threshold`.
-pub(super) fn slow_share(time: &Distribution, threshold: SimDuration, inputs: &Inputs) -> f64 {
+fn slow_share(time: &Distribution, threshold: SimDuration, inputs: &Inputs) -> f64 {
     let limit = threshold.as_secs_f64();
     let normal_tail = |deviations: f64| 0.5 * libm::erfc(deviations / std::f64::consts::SQRT_2);
 
