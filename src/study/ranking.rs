@@ -21,7 +21,7 @@ pub(crate) fn rank(
     if let Some(contrast) = contrast {
         ranking.has_unequal_demands = contrast.has_unequal_demands;
         ranking.groups = contrast.groups;
-        ranking.drawbacks.push(("A version without defects is rolled back", contrast.rejects_good_release));
+        ranking.drawbacks.push(("A version without defects can be rolled back", contrast.rejects_good_release));
         ranking.slo = contrast.slo;
         ranking.series = contrast.series;
     }

@@ -108,12 +108,22 @@ fn a_rollout_that_rejects_a_good_version_is_not_recommended() {
     let scratch = Scratch::new("comparison-good-version", "web.ron", scenario);
     let rollouts = r#"Canary(steps:[SetWeight(25),Analysis(checks:[ErrorRate(max:"0.1%")])]),BlueGreen"#;
     let output = scratch.expect(0, &format!("sweep web.ron --reps 3 --param services.web.rollout={rollouts}"));
-    assert_has(&output, &["Choose BlueGreen", "A version without defects is rolled back with Canary."]);
+    assert_has(&output, &["Choose BlueGreen", "A version without defects can be rolled back with Canary."]);
 }
 
 #[test]
 fn two_settings_of_a_strategy_are_ranked_together() {
     let scratch = Scratch::new("comparison-two-settings", "web.ron", WEB);
-    let sweep = "sweep web.ron --reps 2 --param experiment=late,early --param services.web.balancer=Random,RoundRobin";
-    assert_has(&scratch.expect(0, sweep), &["Choose experiment=early balancer=RoundRobin"]);
+    let sweep = "sweep web.ron --reps 2 --param services.web.balancer=Random,RoundRobin";
+    let autoscalers = r#"Hpa(min:2,max:4,cpu:"65%"),Scheduled(min:2,max:10,steps:[("0s",10)])"#;
+    let output = scratch.expect(0, &format!("{sweep} --param services.web.autoscaler={autoscalers}"));
+    assert_has(&output, &["Choose"]);
+    assert!(!output.contains("No configuration passes"), "{output}");
+}
+
+#[test]
+fn each_experiment_of_a_sweep_needs_a_strategy_that_passes() {
+    let scratch = Scratch::new("comparison-each-experiment", "web.ron", WEB);
+    let sweep = "sweep web.ron --reps 2 --param services.web.balancer=Random,RoundRobin --param experiment=late,early";
+    assert_has(&scratch.expect(99, sweep), &["No configuration passes at experiment=late"]);
 }

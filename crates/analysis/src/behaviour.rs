@@ -98,10 +98,10 @@ impl Behaviour {
             workload_slos.extend(expect.slo.iter().flat_map(|workload| recorder.metrics(workload, &[share])));
         }
 
-        let rejects_good_release =
-            replication.measure.releases.releases.iter().any(|(id, meter)| {
-                meter.detected.is_some() && !scenario.releases[usize::from(id.0)].version.is_faulty()
-            });
+        let rejects_good_release = replication.measure.releases.releases.iter().any(|(id, meter)| {
+            let version = &scenario.releases[usize::from(id.0)].version;
+            meter.detected.is_some() && !version.is_faulty() && version.startup.is_none()
+        });
         Behaviour { replicas, slo, workload_slos, rejects_good_release, t_s: recorder.t_s, strategies }
     }
 }

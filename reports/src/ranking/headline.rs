@@ -84,7 +84,12 @@ impl Ranking {
             return match self.verdict(first) {
                 Some(Verdict::Pass) => format!("{name} passes, but no metric ranks the configurations."),
                 _ if !self.has_distances() => format!("{}.", self.rejection()),
-                _ => format!("{}. The closest is {}.", self.rejection(), self.closest(group)),
+                _ => format!(
+                    "{}. The closest is {}{}.",
+                    self.rejection(),
+                    self.closest(group),
+                    self.equally_close(group)
+                ),
             };
         };
 
@@ -126,6 +131,9 @@ impl Ranking {
         let mut text = match self.verdict(first) {
             Some(Verdict::Fail | Verdict::Inconclusive) => format!("{name} ranks first, but is not shown to pass."),
             _ if self.near_limits(first).next().is_some() => format!("{name} ranks first, but may miss a limit."),
+            _ if self.drawbacks.iter().any(|(_, points)| points.contains(&first)) => {
+                format!("{name} ranks first, but has a drawback.")
+            }
             _ if is_draw => {
                 let all = self.names(group, &group.points[..equals]);
                 format!("Choose any of {all}: there is no significant difference in {goal}.")
@@ -207,6 +215,18 @@ impl Ranking {
             }
             None => name,
         }
+    }
+
+    /// A clause that names the configurations that are not clearly behind the closest one. Empty if there are none.
+    fn equally_close(&self, group: &Ranked<'_>) -> String {
+        let first = group.points[0];
+        let Some(metric) = self.worst_miss(first).map(|(metric, _)| metric).or(self.reliability()) else {
+            return String::new();
+        };
+
+        let is_tied = |point: &usize| !self.gains(metric, first, *point) && !self.gains(metric, *point, first);
+        let tied = Vec::from_iter(group.points[1..].iter().copied().take_while(is_tied));
+        if tied.is_empty() { String::new() } else { format!(", but not clearly ahead of {}", self.names(group, &tied)) }
     }
 
     /// Whether `point` is better than `other` in `metric`, by more than chance and by enough to matter.
@@ -302,10 +322,14 @@ impl Ranking {
         };
         sentences.push(choice);
 
-        if let Some(clause) =
-            last.points.get(last.tied).and_then(|rival| self.trade_off(last, &self.name(last, last.points[0]), *rival))
-        {
+        let is_chosen = always.is_empty() || always.contains(&last.points[0]);
+        let rival = last.points.get(last.tied).filter(|_| is_chosen);
+        if let Some(clause) = rival.and_then(|rival| self.trade_off(last, &self.name(last, last.points[0]), *rival)) {
             sentences.push(format!("At {}, {clause}.", place(last)));
+        }
+        for (clause, points) in self.drawbacks.iter().filter(|(_, points)| !points.is_empty()) {
+            let names = Vec::from_iter(points.iter().map(|point| self.label(*point)));
+            sentences.push(format!("{clause} with {}.", format::list(&names, NAMES_MAX)));
         }
         sentences.join(" ")
     }

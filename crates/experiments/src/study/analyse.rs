@@ -13,7 +13,7 @@ use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
 
-use super::contrast::rejects_good_release;
+use super::contrast::needless_rollbacks;
 use super::execute::{Sample, assessment, demands};
 use super::plan::Plan;
 use super::stored_mean_comparison::{LEVEL, Summary, unpaired};
@@ -71,9 +71,12 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let feasible = |group: &[usize]| {
         let mut allowed = acceptable(plan, &points, group, &|point| assessed.get(&point));
         // A rollout that ships nothing harms nobody, but it is no alternative to one that ships.
-        if allowed.iter().any(|point| !rejects_good_release(&samples[*point])) {
-            allowed.retain(|point| !rejects_good_release(&samples[*point]));
-        }
+        let passes = |point: &&usize| {
+            assessed.get(*point).is_some_and(|assessment| assessment.verdict() == sim_core::results::Verdict::Pass)
+        };
+        let fewest =
+            allowed.iter().filter(passes).map(|point| needless_rollbacks(&samples[*point])).fold(1.0, f64::min);
+        allowed.retain(|point| needless_rollbacks(&samples[*point]) <= fewest);
         allowed
     };
     let groups = ranked_groups(plan, samples);

@@ -8,7 +8,7 @@ use gameday_analysis::behaviour::{Behaviour, Strategy};
 use gameday_analysis::derived_metrics::REPLICAS;
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Group, Series};
-use sim_core::study::StudyResults;
+use sim_core::study::{Factor, StudyResults};
 
 use super::analyse::{analyse, estimate, ranked_groups};
 use super::execute::{Sample, demands};
@@ -27,7 +27,7 @@ pub struct Contrast {
     pub groups: Vec<Vec<usize>>,
     /// Whether the configurations of some group differ in their load, faults or checks.
     pub has_unequal_demands: bool,
-    /// The configurations that usually roll back a version without defects.
+    /// The configurations that roll back a version without defects in some replication.
     pub rejects_good_release: Vec<usize>,
     /// The metric and the target of the SLO, if all configurations have the same.
     pub slo: Option<(String, f64)>,
@@ -40,9 +40,10 @@ fn behaviour(sample: &Sample) -> Option<&Behaviour> {
     sample.evidence.as_ref()?.behaviour.as_ref()
 }
 
-/// Whether most replications of a configuration roll back a version without defects.
-pub(super) fn rejects_good_release(samples: &[Sample]) -> bool {
-    2 * samples.iter().filter_map(behaviour).filter(|behaviour| behaviour.rejects_good_release).count() > samples.len()
+/// The fraction of a configuration's replications that roll back a version without defects.
+pub(super) fn needless_rollbacks(samples: &[Sample]) -> f64 {
+    let count = samples.iter().filter_map(behaviour).filter(|behaviour| behaviour.rejects_good_release).count();
+    count as f64 / samples.len().max(1) as f64
 }
 
 /// The entry of `behaviour` for the same strategy as `like`.
@@ -50,17 +51,21 @@ fn counterpart<'a>(behaviour: &'a Behaviour, like: &Strategy) -> Option<&'a Stra
     behaviour.strategies.iter().find(|strategy| (&strategy.family, &strategy.subject) == (&like.family, &like.subject))
 }
 
-/// The settings of all strategies.
-fn design(behaviour: &Behaviour) -> BTreeSet<(&str, u64)> {
-    behaviour.strategies.iter().map(|strategy| (strategy.subject.as_str(), strategy.settings)).collect()
-}
+/// Whether every parameter is a setting of a strategy, as `pre_vote` and `check_quorum` are. A team can then choose any
+/// of the combinations, which it cannot do with an environment or an experiment.
+pub(super) fn varies_only_strategies(results: &StudyResults, samples: &[Vec<Sample>]) -> bool {
+    let is_strategy = |factor: &Factor| match Vec::from_iter(factor.path.split(['.', '[']))[..] {
+        ["services", _, "autoscaler" | "balancer" | "rollout", ..]
+        | ["releases", _, "rollout", ..]
+        | ["workloads", _, "policies", ..]
+        | ["components", _, "group", "raft", ..]
+        | ["cluster", "control_plane", "raft", ..] => true,
+        ["services", _, "endpoints", _, ref step @ ..] => step.contains(&"policies"),
+        _ => false,
+    };
 
-/// Whether every parameter changes a strategy, as `pre_vote` and `check_quorum` do. A team can then choose any of the
-/// combinations.
-pub(super) fn varies_only_strategies(samples: &[Vec<Sample>]) -> bool {
-    let designs = BTreeSet::from_iter(samples.iter().filter_map(|samples| behaviour(samples.first()?)).map(design));
     let loads = BTreeSet::from_iter(samples.iter().map(|samples| demands(samples)));
-    designs.len() == samples.len() && loads.len() == 1
+    results.factors.iter().all(is_strategy) && loads.len() == 1
 }
 
 impl Contrast {
@@ -77,19 +82,21 @@ impl Contrast {
             results: results.clone(),
             groups,
             has_unequal_demands,
-            rejects_good_release: (0..samples.len()).filter(|point| rejects_good_release(&samples[*point])).collect(),
+            rejects_good_release: (0..samples.len())
+                .filter(|point| needless_rollbacks(&samples[*point]) > 0.0)
+                .collect(),
             slo: None,
             series: Vec::new(),
         };
         let [first, _, ..] = known[..] else { return contrast };
 
-        if contrast.groups.len() > 1 && varies_only_strategies(samples) {
+        if contrast.groups.len() > 1 && varies_only_strategies(results, samples) {
             contrast.groups = vec![contrast.groups.concat()];
             let merged = analyse(&Plan { groups: contrast.groups.clone(), ..plan.clone() }, samples);
             contrast.results.winners = merged.winners;
         }
 
-        for (metric, _) in first.workload_slos.iter().take(STRATEGIES_MAX) {
+        for (metric, _) in &first.workload_slos {
             contrast.add(metric, samples, &|behaviour| {
                 Some(behaviour.workload_slos.iter().find(|(known, _)| known == metric)?.1)
             });

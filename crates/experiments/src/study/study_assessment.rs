@@ -51,7 +51,7 @@ impl StudyAssessment {
         let points: Vec<_> = samples.iter().map(|samples| assessment(samples)).collect();
         let demands = Vec::from_iter(samples.iter().map(|samples| demands(samples)));
         let mut groups = alternatives(plan, results, &demands);
-        if varies_only_strategies(samples) {
+        if varies_only_strategies(results, samples) {
             groups = vec![groups.concat()];
         }
         // A pass names the choice of the first group, which should face the hardest demands and not the lightest.
