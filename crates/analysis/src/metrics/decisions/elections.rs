@@ -88,12 +88,15 @@ impl Group<'_> {
         };
 
         let retries = decisions.filter(|decision| decision.has_quorum && decision.reason == Reason::NoLeader).count();
+        let lacked_quorum = early.any(|decision| !decision.has_quorum);
         let (kind, claim) = match opening.reason {
             _ if retries > *members as usize => (
                 "failed elections",
                 format!("elections in {name} time out before a candidate wins, {retries} times in a row"),
             ),
-            reason if is_long && retries < 2 || reason == Reason::NoLeader => return Some(no_quorum),
+            reason if is_long && retries < 2 || reason == Reason::NoLeader && (is_long || lacked_quorum) => {
+                return Some(no_quorum);
+            }
             Reason::LeaderSilent(leader) if opening.connected.contains(leader) && opening.at <= from => (
                 "needless election",
                 format!("members of {name} start an election, because the network or the disk delays their leader"),

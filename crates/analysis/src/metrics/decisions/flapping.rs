@@ -44,7 +44,10 @@ pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, set: R
         let [(removed_at, removal), (added_at, addition)] = [pair[0], pair[1]];
         let is_reversal = (1..removal.from).contains(&removal.to) && addition.to > addition.from;
         if is_reversal && added_at.since(removed_at) <= UNDONE_WITHIN {
-            let mut loads = load(meter, removed_at).into_iter().zip(load(meter, added_at));
+            // Metrics lag, so a scale-in can be the response to a dip that is already over.
+            let earlier = Time::ZERO + removed_at.since(Time::ZERO + LOAD_WINDOW);
+            let calls = (load(meter, earlier)[0], load(meter, added_at)[0]);
+            let mut loads = load(meter, removed_at).into_iter().zip(load(meter, added_at)).chain([calls]);
             if loads.all(|(before, after)| before.max(after) <= STEADY * before.min(after)) {
                 reversals.push((removed_at, added_at));
             }

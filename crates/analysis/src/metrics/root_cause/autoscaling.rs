@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 
+use gameday_spec::layout::Caller;
 use models::cluster::decisions::{Evaluation, NodeWait};
 use models::cluster::{PoolId, ReplicaSetId, Unready};
 use models::requests::attribution::Part;
@@ -23,6 +24,8 @@ use crate::metrics::decisions::{autoscaler, flapping, quote, quote_constraint, v
 const INSTANTS: u32 = 200;
 /// A service is short of replicas if its load needs more than this fraction of them.
 const SHORT: f64 = 0.85;
+/// A service that uses less than this fraction of its capacity has replicas to spare.
+const SPARE: f64 = 0.6;
 /// An evaluation that is older than this many seconds is out of date.
 const FRESH_S: f64 = 30.0;
 /// A step that multiplies the ready replicas by this factor is large, so the wait for its pods is what limits it.
@@ -87,6 +90,12 @@ impl Analysis<'_> {
             first.1 = Obstacle::Decision(Some(constraint));
         }
 
+        let is_content =
+            matches!(first.1, Obstacle::Decision(Some(Constraint { rule: Rule::Target | Rule::Tolerance, .. })));
+        if is_content && !has_backlog && self.has_other_bottleneck(id) {
+            return None;
+        }
+
         let (kind, claim, settings) = self.describe_obstacle(id, first);
         let mut evidence = Vec::from_iter(settings);
         evidence.extend(self.scaling_steps(set, &steps));
@@ -102,6 +111,13 @@ impl Analysis<'_> {
             }
         }
         Some(self.finding(kind, Part::Service(id), claim, evidence.into_iter().map(Evidence::Seen).collect()))
+    }
+
+    /// Whether more replicas would not help, because some are idle already or a dependency is saturated.
+    fn has_other_bottleneck(&self, id: ServiceId) -> bool {
+        let mut calls = self.layout.sites.iter().filter(|site| site.caller == Caller::Service(id) && site.callee != id);
+        let is_uneven = self.overloaded(id).is_none() && self.utilisation(id, &self.during) < SPARE;
+        is_uneven || calls.any(|site| self.is_saturated(site.callee, &self.during))
     }
 
     fn shortages(&self, id: ServiceId, steps: &Range<usize>, has_backlog: bool) -> Vec<Shortage> {

@@ -73,11 +73,13 @@ impl Analysis<'_> {
     /// Blames a flapping autoscaler for what starting and stopping pods does. Returns whether it did.
     fn add_flapping(&self, chain: &mut Vec<Cause>) -> bool {
         let root = &chain[chain.len() - 1];
-        let kinds = ["overload", "scale-in", "warm-up", Kind::Refused.label(), Kind::Reset.label()];
+        let kinds =
+            ["overload", "autoscaler maximum", "scale-in", "warm-up", Kind::Refused.label(), Kind::Reset.label()];
         let Some(id) = self.scaled_service(root).filter(|_| kinds.contains(&root.kind.as_str())) else { return false };
 
         let mut all = self.layout.pods_of(id).flat_map(|set| flapping::explain(self.layout, self.measure, set));
         let Some(found) = all.find(|found| self.overlaps(found, 0.0)) else { return false };
+        chain.pop_if(|cause| cause.kind == "autoscaler maximum");
         chain.push(self.decision_cause(&found, Part::Service(id)));
         true
     }
@@ -119,7 +121,7 @@ impl Analysis<'_> {
             pods.is_some_and(|pods| {
                 pods.service == self.layout.service(&root.at) && pods.version == release(id).version.name
             })
-        }) && release(id).version.is_faulty();
+        }) && !release(id).version.is_bare();
 
         let rollouts = analyses::explain(self.layout, self.measure, *id);
         let found = rollouts.iter().find(|found| found.to >= *since).or(rollouts.last());

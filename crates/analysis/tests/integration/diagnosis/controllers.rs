@@ -245,3 +245,19 @@ fn the_incident_that_failed_the_check_comes_first() {
     );
     assert_eq!(Vec::from_iter(results.troubles.iter().map(|incident| &incident.subject)), ["users", "bots"]);
 }
+
+#[test]
+fn an_autoscaler_is_not_blamed_for_a_hot_key_or_a_saturated_dependency() {
+    for (balancer, database_workers) in [("ConsistentHash()", 50), ("RoundRobin", 1)] {
+        let results = simulate(&format!(
+            r#"duration: "20min", services: {{
+                "api": (replicas: 3, workers: 1, queue: 10, pod: (cpu: "1", startup: "5s"), balancer: {balancer},
+                    autoscaler: Hpa(min: 3, max: 30, cpu: "40%"), endpoints: {{ "get": [Work("100ms"), Call(to: "db")] }}),
+                "db": (workers: {database_workers}, endpoints: {{ "query": [Work("30ms")] }}),
+            }},
+            workloads: {{ "users": (to: "api", rate: Steps([("0s", "9/s"), ("3min", "64/s")]),
+                keys: Zipf(keys: 100, exponent: 1.6)) }}"#
+        ));
+        assert!(!root_cause(&results).contains("autoscaler"), "{}", root_cause(&results));
+    }
+}

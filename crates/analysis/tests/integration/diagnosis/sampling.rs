@@ -63,3 +63,22 @@ fn an_outage_between_two_samples_is_in_the_pod_states() {
     rows.retain(|[kind, ..]| *kind == "service");
     assert_eq!(rows, [["service", "0", "0"], ["service", "11400", "1"], ["service", "14400", "0"]]);
 }
+
+#[test]
+fn a_coarse_incident_with_two_causes_keeps_its_first_trigger() {
+    let results = simulate(
+        r#"duration: "10min", sample_every: "1min",
+        services: {
+            "api": (workers: 50, endpoints: { "get": [Call(to: "a"), Call(to: "b")] }),
+            "a": (endpoints: { "get": [Work("1ms")] }),
+            "b": (endpoints: { "get": [Work("1ms")] }),
+        },
+        workloads: { "users": (to: "api", rate: "50/s") },
+        faults: [
+            (name: "first", what: Errors("90%"), target: (service: "a"), when: At("305s"), lasts: "20s"),
+            (name: "second", what: Errors("90%"), target: (service: "b"), when: At("395s"), lasts: "22s"),
+        ]"#,
+    );
+    let text = reports::describe_trigger(&results, 0).unwrap();
+    assert!(text.contains("fault first"), "{text}");
+}
