@@ -13,7 +13,7 @@
 //! stays down until an operator replaces it (`consensus/replacement.rs`). Likewise, etcd refuses to start a member that
 //! "has already been bootstrapped".
 //!
-//! Not modelled: slow machines, and any network fault between members other than a partition or latency.
+//! Not modelled: slow machines, and the bandwidth between members.
 
 mod replacement;
 
@@ -24,7 +24,7 @@ use gameday_algorithms::ids::InjectionId;
 use gameday_algorithms::place::{Place, ZoneId};
 use gameday_algorithms::raft::check::{Checks, Rule};
 use gameday_algorithms::raft::elections::Decision;
-use gameday_algorithms::raft::group::{Group, GroupSettings};
+use gameday_algorithms::raft::group::{Group, GroupSettings, Impairment};
 use gameday_algorithms::raft::{Input, Loss, Member, MemberId, Members, Output, Role, Settings, Term};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,9 +38,8 @@ use crate::world::{Event, Fact, World};
 
 /// A Raft consensus group, such as an etcd cluster.
 ///
-/// Limitations: only `Partition` and `Latency` affect the messages between members, and each message gets the mean
-/// delay. Slow machines are not modelled. A replacement member keeps its predecessor's name and location, and the
-/// transfer of a large snapshot takes no extra time.
+/// Limitations: slow machines and the bandwidth between members are not modelled. A replacement member keeps its
+/// predecessor's name and location, and the transfer of a large snapshot takes no extra time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftGroup {
@@ -92,6 +91,8 @@ pub(crate) enum MemberFault {
     Disk(f64),
     /// The member's clock is skewed.
     Clock(ClockSkew),
+    /// The member's process is paused.
+    Pause,
 }
 
 /// A running Raft group whose members are placed in the simulated topology.
@@ -102,6 +103,9 @@ pub struct ConsensusGroup {
     /// The leader and its term. A new term reveals that the same member has been re-elected, and has therefore
     /// forgotten the requests that it received earlier.
     leader: Option<(MemberId, Term)>,
+    /// The latest term that has had a leader, and the number of such terms that began during the run.
+    led_term: Term,
+    leader_changes: u64,
     faults: Vec<(InjectionId, MemberId, MemberFault)>,
     /// The members whose disks are empty.
     blank: Members,
@@ -109,10 +113,6 @@ pub struct ConsensusGroup {
     replacing: VecDeque<Replacement>,
     /// For each member, the members that it cannot reach.
     cuts: Vec<Members>,
-    /// The one-way latency between each pair of members without faults.
-    distances: Vec<Vec<SimDuration>>,
-    /// The latency that faults add between two members, if any.
-    delays: Vec<(MemberId, MemberId, SimDuration)>,
     /// The pending wake-up for the group's next event.
     wake: Option<(Time, EventHandle)>,
 }
@@ -133,6 +133,7 @@ impl ConsensusGroup {
     pub(crate) fn new(settings: &ConsensusGroupSettings, seed: Seed) -> ConsensusGroup {
         let ConsensusGroupSettings { group, places, distances, checked } = settings;
         let mut members = Group::new(group, seed, checked.then(Box::default));
+        members.connect();
         let id = |index: usize| MemberId(index as u8);
         for (first, row) in distances.iter().enumerate() {
             row.iter()
@@ -151,12 +152,12 @@ impl ConsensusGroup {
             group: members,
             places,
             leader,
+            led_term: leader.map_or(0, |(_, term)| term),
+            leader_changes: 0,
             faults,
             blank: Members::NONE,
             replacing,
             cuts,
-            distances: distances.clone(),
-            delays: Vec::new(),
             wake: None,
         }
     }
@@ -195,6 +196,20 @@ impl ConsensusGroup {
         self.group.is_stalled(id)
     }
 
+    pub(crate) fn is_paused(&self, id: MemberId) -> bool {
+        self.group.is_paused(id)
+    }
+
+    /// Forwards a command to `leader`. Returns true if it has arrived, and otherwise leaves it to `next_forwarded`.
+    pub(crate) fn forward(&mut self, from: MemberId, leader: MemberId, command: u64) -> bool {
+        self.group.forward(from, leader, command)
+    }
+
+    /// Returns the next forwarded command that has arrived late, with its receiver.
+    pub(crate) fn next_forwarded(&mut self) -> Option<(MemberId, u64)> {
+        self.group.next_forwarded()
+    }
+
     /// Returns the active fault injections that affect members.
     pub(crate) fn injections(&self) -> impl Iterator<Item = InjectionId> {
         self.faults.iter().map(|(injection, ..)| *injection)
@@ -203,7 +218,8 @@ impl ConsensusGroup {
     /// Whether no fault, lost disk or replacement currently affects the group.
     pub(crate) fn is_healthy(&self) -> bool {
         let is_whole = self.blank.is_empty() && self.replacing.is_empty();
-        is_whole && self.faults.is_empty() && self.delays.is_empty() && self.cuts.iter().all(|cut| cut.is_empty())
+        let is_connected = self.cuts.iter().all(|cut| cut.is_empty()) && !self.group.may_miss_heartbeats();
+        is_whole && is_connected && self.faults.is_empty()
     }
 
     /// Whether messages get from one member to another.
@@ -221,9 +237,24 @@ impl ConsensusGroup {
         self.leader.map(|(id, _)| id)
     }
 
+    /// Returns the member that leads in the highest term, even if it is paused or cut off.
+    pub(crate) fn latest_leader(&self) -> Option<MemberId> {
+        self.group.leader()
+    }
+
+    /// Returns the number of leaders that were elected during the run.
+    #[doc(hidden)]
+    pub fn leader_changes(&self) -> u64 {
+        self.leader_changes
+    }
+
     /// Updates the cached leader. Returns true if the leader or its term has changed.
     pub(crate) fn refresh_leader(&mut self) -> bool {
         let leader = leader(&self.group, &self.cuts);
+        if let Some((_, term)) = leader.filter(|(_, term)| *term > self.led_term) {
+            self.led_term = term;
+            self.leader_changes += 1;
+        }
         std::mem::replace(&mut self.leader, leader) != leader
     }
 
@@ -335,6 +366,11 @@ impl ConsensusGroup {
             None if self.blank.contains(id) => {}
             None => self.group.start(id),
         }
+        if current.contains(&MemberFault::Pause) {
+            self.group.pause(id);
+        } else {
+            self.group.resume(id);
+        }
     }
 
     /// Erases a member's disk. The member stays down until it is replaced.
@@ -355,14 +391,13 @@ impl ConsensusGroup {
         }
     }
 
-    /// Replaces the latency that faults add between members. Returns whether it changed.
-    fn delay(&mut self, delays: Vec<(MemberId, MemberId, SimDuration)>) -> bool {
-        let before = std::mem::replace(&mut self.delays, delays);
-        let reset = before.iter().map(|&(first, other, _)| (first, other, SimDuration::ZERO));
-        for (first, other, added) in reset.chain(self.delays.iter().copied()) {
-            self.group.set_distance(first, other, self.distances[first.index()][other.index()] + added);
+    /// Replaces the loss and delay between members. Returns false if there was none and is none.
+    fn impair(&mut self, links: Vec<(MemberId, MemberId, Impairment)>) -> bool {
+        let mut is_affected = false;
+        for (from, to, impairment) in links {
+            is_affected |= self.group.impair(from, to, impairment);
         }
-        before != self.delays
+        is_affected
     }
 
     /// Sets, for each member, the members that it cannot reach. Returns whether anything changed.
@@ -376,9 +411,9 @@ impl ConsensusGroup {
     }
 }
 
-/// Returns a group's leader and its term. A leader that is partitioned from the majority does not count.
+/// Returns a group's leader and its term. A leader that is paused, or partitioned from the majority, does not count.
 fn leader(group: &Group<Option<Box<Checks>>>, cuts: &[Members]) -> Option<(MemberId, Term)> {
-    let id = group.leader()?;
+    let id = group.leader().filter(|id| !group.is_paused(*id))?;
     let is_reached =
         |(index, cut): &(usize, &Members)| !cut.contains(id) && !cuts[id.index()].contains(MemberId(*index as u8));
     let reached = cuts.iter().enumerate().filter(is_reached).count();
@@ -398,6 +433,10 @@ impl World {
     #[doc(hidden)]
     pub fn councils(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
         self.consensus_groups()
+    }
+
+    pub(crate) fn consensus_group(&self, id: ConsensusGroupId) -> &ConsensusGroup {
+        self.consensus_groups().find(|(other, _)| *other == id).expect("the group exists").1
     }
 
     fn consensus_group_mut(&mut self, id: ConsensusGroupId) -> Option<&mut ConsensusGroup> {
@@ -425,6 +464,7 @@ impl World {
             cx.emit(Fact::Led { of: id, leader });
             self.advance_group(cx, id);
         }
+        self.impair_members(cx);
     }
 
     /// The members that are in one of these zones.
@@ -472,7 +512,15 @@ impl World {
     ) {
         self.change_consensus_groups(cx, |id, group| {
             let own = members.iter().filter(|(group_id, _)| *group_id == id);
-            group.change(|faults| faults.extend(own.map(|(_, member)| (injection, *member, fault))))
+            group.change(|faults| {
+                for &(_, member) in own {
+                    // A pause ends with its process.
+                    if matches!(fault, MemberFault::Silence(_)) {
+                        faults.retain(|&(_, other, earlier)| (other, earlier) != (member, MemberFault::Pause));
+                    }
+                    faults.push((injection, member, fault));
+                }
+            })
         });
     }
 
@@ -488,11 +536,7 @@ impl World {
 
     /// Whether any of these members has a leadership transfer in progress.
     pub(crate) fn are_handing_over(&self, members: &[GroupMember]) -> bool {
-        let is_handing_over = |(group_id, id): &GroupMember| {
-            let mut consensus_groups = self.consensus_groups().filter(|(other, _)| other == group_id);
-            consensus_groups.any(|(_, group)| group.member(*id).is_handing_over())
-        };
-        members.iter().any(is_handing_over)
+        members.iter().any(|&(group, member)| self.consensus_group(group).member(member).is_handing_over())
     }
 
     /// Replaces these members with new ones, whose machines take `boot` to start.
@@ -534,22 +578,21 @@ impl World {
         self.disturb_components(cx);
     }
 
-    /// Applies latency faults to the messages between members. Each direction gets half of the added round trip.
-    pub(crate) fn delay_members(&mut self, cx: &mut Cx<'_, World>) {
-        let links = self.chaos.links();
-        let delays = |(group_id, group): (ConsensusGroupId, &ConsensusGroup)| {
+    /// Applies the current packet loss and delays to the links between members.
+    pub(crate) fn impair_members(&mut self, cx: &mut Cx<'_, World>) {
+        let mut groups = VecDeque::new();
+        for (group_id, group) in self.consensus_groups() {
             let side = |member: MemberId| Side::Member(group_id, member, group.place(member));
-            let added = |from, to| links.mean_latency(side(from), side(to), &self.servers, &self.cluster);
-            let pairs =
-                group.ids().flat_map(|first| group.ids().skip(first.index() + 1).map(move |other| (first, other)));
-            let delays = pairs.map(|(first, other)| (first, other, (added(first, other) + added(other, first)) / 2));
-            delays.filter(|(.., delay)| *delay > SimDuration::ZERO).collect()
-        };
-        let mut delays: Vec<Vec<_>> = self.consensus_groups().map(delays).collect();
-        if self.consensus_groups().zip(&delays).any(|((_, group), delays)| group.delays != *delays) {
-            delays.reverse();
-            self.change_consensus_groups(cx, |_, group| group.delay(delays.pop().expect("one entry per group")));
+            let mut links = Vec::new();
+            for from in group.ids() {
+                for to in group.ids().filter(|to| *to != from) {
+                    links.push((from, to, self.impairment(side(from), side(to))));
+                }
+            }
+            groups.push_back(links);
         }
+
+        self.change_consensus_groups(cx, |_, group| group.impair(groups.pop_front().expect("one entry per group")));
     }
 
     /// Records the current status of each member.

@@ -6,6 +6,7 @@ pub use gameday_algorithms::spec::*;
 pub use crate::chaos::draws::{Draws, VictimKind};
 pub use crate::chaos::faults::Disruption;
 pub use crate::chaos::faults::drain::DrainFault;
+pub use crate::chaos::member_choice::MemberChoice;
 pub use crate::chaos::operator::kinds::OperatorAction;
 pub use crate::chaos::properties::{Impact, NodeLoss, Prerequisite, Properties, ReplicationReach, Slowdown};
 pub use crate::chaos::schedule::{On, Schedule};

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_algorithms::ids::{ConsensusGroupId, FaultId, PodId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
+use gameday_algorithms::raft::MemberId;
 use sim_core::Time;
 
 use crate::consensus::GroupMember;
@@ -25,6 +26,8 @@ pub enum VictimKind {
     Primary(ServiceId),
     /// The leader of a Raft group.
     Leader(ConsensusGroupId),
+    /// A follower in a Raft group. Followers differ, because each client uses its nearest member.
+    Follower(ConsensusGroupId, MemberId),
     /// A whole zone.
     Zone(RegionId, ZoneId),
     /// A region, or a pod in it.

@@ -242,8 +242,7 @@ impl World {
         let mut hosting_zones = Vec::new();
         match hits {
             _ if hits.are_members() || target.component.is_some() => {
-                let count = target.count.or(hits.are_members().then_some(1));
-                members = self.first_members(cx, &target, hits, count.map_or(usize::MAX, |count| count as usize));
+                members = self.choose_members(cx, id, &mut rng);
             }
             Hits::Named | Hits::Members | Hits::Seats => {}
             Hits::Pods if fault.disruption.selects_failed() => {
@@ -355,7 +354,7 @@ impl World {
         self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
         self.clear_member_faults(cx, id);
-        self.delay_members(cx);
+        self.impair_members(cx);
         for &node in &injection.nodes {
             self.end_node_outage(cx, node, id);
         }

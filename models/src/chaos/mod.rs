@@ -21,6 +21,7 @@ mod component_hosts;
 pub(crate) mod draws;
 pub(crate) mod faults;
 mod injection;
+pub(crate) mod member_choice;
 mod network_rules;
 pub mod operator;
 pub(crate) mod properties;
@@ -369,6 +370,7 @@ pub(crate) struct Chaos {
     injections: u32,
     victims: victims::VictimLog,
     draws: BTreeMap<FaultId, draws::Draws>,
+    member_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
     /// The active network fault rules.
     links: Links,
     /// The servers of remote components.

@@ -11,10 +11,11 @@ use gameday_algorithms::ids::{CallId, InjectionId, ReplicaId, ServiceId};
 use gameday_algorithms::network::{self, Route};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::policy::limit::Limit;
+use gameday_algorithms::raft::group::Impairment;
 use gameday_algorithms::support::slots::{SlotId, Slots};
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{Draw, RequestRng, Sampler, SimDuration, Time};
+use sim_core::{Distribution, Draw, Recordings, RequestRng, Sampler, SimDuration, Time};
 
 use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, Target};
@@ -86,6 +87,11 @@ impl Rule {
         self.from.has(None, from, servers, cluster) && self.to.has(self.drawn.as_ref(), to, servers, cluster)
     }
 
+    /// Whether the rule affects a message from `from` to `to`, in either of its directions.
+    fn covers(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
+        self.is_between(from, to, servers, cluster) || self.both_ways && self.is_between(to, from, servers, cluster)
+    }
+
     /// Whether this rule applies to a client's calls to a service, before a replica is selected.
     fn applies_to_call(&self, (from, service): (Side, ServiceId), servers: &Servers, cluster: &Cluster) -> bool {
         self.to.service.is_none_or(|of| of == service) && self.from.has(None, from, servers, cluster)
@@ -145,10 +151,8 @@ impl Links {
 
     /// Whether a partition blocks messages from `from` to `to`.
     pub(crate) fn are_cut(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
-        self.rules.iter().filter(|rule| matches!(rule.disturbance, Disturbance::Partition)).any(|rule| {
-            let is_between = |from, to| rule.is_between(from, to, servers, cluster);
-            is_between(from, to) || rule.both_ways && is_between(to, from)
-        })
+        let mut partitions = self.rules.iter().filter(|rule| matches!(rule.disturbance, Disturbance::Partition));
+        partitions.any(|rule| rule.covers(from, to, servers, cluster))
     }
 
     /// Applies a rule's rate limit to a call. Returns the call's outcome if it is rejected.
@@ -283,6 +287,22 @@ impl World {
         self.requests.note_delay(call, Kind::Network, delay);
     }
 
+    /// The loss and delay that the network and all rules give to a connection from `from` to `to`.
+    pub(crate) fn impairment(&self, from: Side, to: Side) -> Impairment {
+        let mut impairment = Impairment { loss: self.network.loss(), delays: Vec::new() };
+        for rule in self.chaos.links.rules.iter().filter(|rule| rule.covers(from, to, &self.servers, &self.cluster)) {
+            match &rule.disturbance {
+                Disturbance::Loss(share) => impairment.loss += (1.0 - impairment.loss) * share,
+                Disturbance::Latency { delay, share } => impairment.delays.push((delay.clone(), *share)),
+                Disturbance::Reordering { share, gap } => {
+                    impairment.delays.push((Distribution::Constant(*gap).sampler(&Recordings::default()), *share));
+                }
+                _ => {}
+            }
+        }
+        impairment
+    }
+
     /// Applies all rules to the request or the response of a call.
     fn fate(&mut self, now: Time, message: &Message) -> Fate {
         let broker = match self.requests[message.call].origin {
@@ -310,8 +330,7 @@ impl Links {
         const SAMPLES: u32 = 256;
         let added = |rule: &Rule| {
             let Disturbance::Latency { delay, share } = &rule.disturbance else { return None };
-            let is_between = |from, to| rule.is_between(from, to, servers, cluster);
-            (is_between(from, to) || rule.both_ways && is_between(to, from)).then(|| {
+            rule.covers(from, to, servers, cluster).then(|| {
                 let mut rng = RequestRng::new(rule.fault);
                 (0..SAMPLES).map(|_| delay.draw(&mut rng).scale(share / f64::from(SAMPLES))).sum::<SimDuration>()
             })

@@ -8,6 +8,7 @@ use gameday_algorithms::raft::MemberId;
 use gameday_algorithms::self_healing::Affected;
 use sim_core::Time;
 
+use super::member_choice::MemberChoice;
 use super::{Hits, Injection, InjectionId, Target};
 use crate::world::World;
 
@@ -85,7 +86,9 @@ impl World {
             victims.members = self.members_in(&zones);
         }
         let names_place = sides.iter().any(|target| target.region.is_some() || target.zone.is_some());
-        if names_place || matches!(hits, Hits::Zones | Hits::Regions) {
+        let names_member = matches!(self.chaos.member_choices.get(&injection.fault()), Some(MemberChoice::Number(_)));
+        let names_role = self.chaos.member_choices.contains_key(&injection.fault()) && !names_member;
+        if names_place && !names_role || names_member || matches!(hits, Hits::Zones | Hits::Regions) {
             self.note_members_by_place(injection.fault(), &victims.members);
         }
         self.chaos.victims.failed.clear();

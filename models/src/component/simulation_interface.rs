@@ -303,6 +303,14 @@ impl<'q> Env<'_, 'q> {
         self.network.round_trip(self.network.route(from, to)) / 2
     }
 
+    /// The mean time between two places, plus a sample of the retransmissions that `network.loss` causes.
+    pub(super) fn travel_with_loss(&self, from: Place, to: Place, rng: &mut RequestRng) -> SimDuration {
+        let route = self.network.route(from, to);
+        let round_trip = self.network.round_trip(route);
+        let resending = gameday_algorithms::network::retransmission_delay(self.network.loss(), round_trip, rng);
+        round_trip / 2 + resending.unwrap_or_else(|| self.network.transport_timeout(route))
+    }
+
     /// Samples the network delay of one message between two places. Returns `None` if the message is lost.
     pub(super) fn delay(&self, from: Place, to: Place, rng: &mut RequestRng) -> Option<SimDuration> {
         self.network.delay(self.network.route(from, to), rng)

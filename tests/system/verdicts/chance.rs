@@ -358,3 +358,14 @@ fn eight_times_the_errors_are_a_regression() {
     let compare = "compare s.ron --set services.db.error_rate=0.08% --reps 5 --fail-on-regression 5%";
     assert_says(&extend(SHOP, fields), 4, compare, "regression: good_share of error_rate=0.08% is worse");
 }
+
+#[test]
+fn a_fault_on_a_random_follower_must_hit_the_one_that_clients_use() {
+    let scenario = STORE.replace("zones: 3", "zones: 1").replace("zone: 1", "member: Follower");
+    let scenario = scenario
+        .replace("faults: [(what: LoseMembers", r#"expect: [(slo: "users", good: "98%")], faults: [(what: Pause"#);
+    let scratch = Scratch::new("chance-follower", "store.ron", &scenario);
+    for seed in 1..=6 {
+        scratch.expect(99, &format!("run store.ron --seed {seed} --no-report --fail-on-inconclusive"));
+    }
+}

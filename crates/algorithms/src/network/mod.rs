@@ -8,7 +8,8 @@
 
 mod city;
 mod settings;
-mod transport;
+pub(crate) mod stream;
+pub(crate) mod transport;
 
 pub use city::City;
 pub use settings::{Link, NetworkSettings, Region};
@@ -172,6 +173,12 @@ impl Network {
             if from == to { near.mean } else { between[from * count + to].mean }
         };
         (0..count).map(|from| row(from).map(distance).collect()).collect()
+    }
+
+    /// The probability that a packet is lost without any fault.
+    #[doc(hidden)]
+    pub fn loss(&self) -> f64 {
+        self.loss
     }
 
     fn path(&self, route: Route) -> &Path {

@@ -14,7 +14,7 @@ const RTO_MAX: SimDuration = SimDuration::from_secs(120);
 const RETRANSMISSIONS: u32 = 15;
 
 /// Returns TCP's initial retransmission timeout (RTO) for the given round-trip time.
-fn initial_rto(round_trip: SimDuration) -> SimDuration {
+pub(super) fn initial_rto(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
 
@@ -35,7 +35,7 @@ pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl D
 }
 
 /// The times of all transmissions of a message first sent at `sent`, until the sender gives up.
-fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterator<Item = Time> {
+pub(crate) fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterator<Item = Time> {
     let pauses = std::iter::successors(Some(initial_rto(round_trip)), |pause| Some((*pause * 2).min(RTO_MAX)));
     let times = pauses.scan(sent, |at, pause| Some(std::mem::replace(at, *at + pause)));
     times.take(RETRANSMISSIONS as usize + 1)

@@ -32,9 +32,16 @@
 //!
 //! Not modelled: network bandwidth.
 
+mod connections;
+mod pause;
+
 use sim_core::queue::Queue;
 use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
 
+#[doc(hidden)]
+pub use self::connections::Impairment;
+use self::connections::{Connections, StreamId};
+use self::pause::Pause;
 use super::blocking_disk_sync::MainLoop;
 use super::configuration::{Configuration, MemberId, Members};
 use super::elections::{Decision, Decisions, Reason};
@@ -152,6 +159,8 @@ impl<A: Watch, B: Watch> Watch for (A, B) {
 enum Event {
     Wake(MemberId),
     Deliver(SlotId<Option<Envelope>>),
+    Forwarded { to: MemberId, command: u64 },
+    Stream(StreamId),
     Written { id: MemberId, write: WriteId },
     Synced { id: MemberId, write: WriteId },
 }
@@ -246,6 +255,8 @@ pub struct Group<W = ()> {
     for_owner: std::collections::VecDeque<(MemberId, Output)>,
     outputs: Vec<Output>,
     network: Network,
+    connections: Connections,
+    pauses: Vec<Pause>,
     /// The duration of each [`Disk`] operation.
     disks: [Sampler; 3],
     disk_rng: RequestRng,
@@ -253,6 +264,8 @@ pub struct Group<W = ()> {
     blocks_on_sync: bool,
     skips_idle_heartbeats: bool,
     heartbeat: SimDuration,
+    /// The shortest election timeout.
+    election_timeout: SimDuration,
     /// The time of the first skipped heartbeat, while the group is idle.
     idle_since: Option<Time>,
     decisions: Decisions,
@@ -275,20 +288,17 @@ struct Network {
 }
 
 impl Network {
-    /// Samples the arrival time of a message sent now. Returns `None` if it is lost or the link is cut.
-    fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Option<Time> {
-        if self.cut[from.index()].contains(to) || self.rng.chance(self.loss) {
-            return None;
-        }
+    /// Samples the arrival time of a message sent now.
+    fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Time {
         let pair = from.index() * self.cut.len() + to.index();
         let arrival = now + self.delay.draw(&mut self.rng) + self.distances[pair];
-        Some(match self.arrivals.get_mut(pair) {
+        match self.arrivals.get_mut(pair) {
             Some(last) => {
                 *last = arrival.max(*last);
                 *last
             }
             None => arrival,
-        })
+        }
     }
 }
 
@@ -329,12 +339,15 @@ impl<W: Watch> Group<W> {
                 distances: vec![SimDuration::ZERO; count * count],
                 arrivals: if settings.ordered { vec![Time::ZERO; count * count] } else { Vec::new() },
             },
+            connections: Connections::default(),
+            pauses: Vec::new(),
             disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
                 .map(sampler),
             disk_rng: RequestRng::new(rng.next_u64()),
             blocks_on_sync: false,
             skips_idle_heartbeats: settings.rests,
             heartbeat: settings.raft.heartbeat,
+            election_timeout: settings.raft.election_timeout.0,
             idle_since: None,
             decisions: Decisions::default(),
             watch,
@@ -446,6 +459,9 @@ impl<W: Watch> Group<W> {
     }
 
     fn handle(&mut self, event: Event) {
+        if !self.pauses.is_empty() && self.hold(event) {
+            return;
+        }
         match event {
             Event::Wake(id) => {
                 self.hosts[id.index()].wake = None;
@@ -458,10 +474,12 @@ impl<W: Watch> Group<W> {
                 let envelope = self.in_flight[slot].take();
                 self.in_flight.remove(slot);
                 let Envelope { from, to, message } = envelope.expect("a message is delivered once");
-                if !self.network.cut[from.index()].contains(to) {
+                if self.connections.exist() || !self.network.cut[from.index()].contains(to) {
                     self.step(to, Input::Message(from, message));
                 }
             }
+            Event::Forwarded { to, command } => self.connections.commands.push_back((to, command)),
+            Event::Stream(id) => self.wake_stream(id),
             Event::Written { id, write } => self.step(id, Input::Written(write)),
             Event::Synced { id, write } => {
                 if self.blocks_on_sync {
@@ -498,6 +516,9 @@ impl<W: Watch> Group<W> {
         // The group is not idle if any event other than a member's timer is pending.
         let timers = self.hosts.iter().filter(|host| host.wake.is_some()).count();
         if member.role() != Role::Leader || self.queue.len() > timers || self.network.loss > 0.0 {
+            return false;
+        }
+        if !self.pauses.is_empty() || self.may_miss_heartbeats() {
             return false;
         }
         let Configuration { voters, .. } = *member.configuration();
@@ -537,6 +558,9 @@ impl<W: Watch> Group<W> {
     /// Passes an input to a member at the current time. A member that is down ignores it.
     pub fn step(&mut self, id: MemberId, input: Input<'_>) {
         self.leave_idle();
+        if self.is_paused(id) {
+            return;
+        }
         let mut next = Some(input);
         while let Some(input) = next.take() {
             let host = &mut self.hosts[id.index()];
@@ -580,6 +604,7 @@ impl<W: Watch> Group<W> {
     fn record_decision(&mut self, member: MemberId, reason: Reason) {
         let cut = &self.network.cut;
         let running = self.hosts.iter().filter(|host| host.is_up).map(|host| host.member.id());
+        let running = running.filter(|id| !self.is_paused(*id));
         let connected: Members =
             running.filter(|id| !cut[member.index()].contains(*id) && !cut[id.index()].contains(member)).collect();
 
@@ -617,6 +642,9 @@ impl<W: Watch> Group<W> {
     }
 
     fn send(&mut self, from: MemberId, to: MemberId, message: Message) {
+        if self.connections.were_disturbed {
+            return self.send_on_stream(from, to, message);
+        }
         if self.network.rng.chance(self.network.duplicates) {
             self.post(from, to, message.clone());
         }
@@ -625,7 +653,8 @@ impl<W: Watch> Group<W> {
 
     #[inline]
     fn post(&mut self, from: MemberId, to: MemberId, message: Message) {
-        if let Some(arrival) = self.network.arrival(self.now, from, to) {
+        if !self.network.cut[from.index()].contains(to) && !self.network.rng.chance(self.network.loss) {
+            let arrival = self.network.arrival(self.now, from, to);
             let slot = self.in_flight.insert_with(|| Some(Envelope { from, to, message }));
             self.queue.push(arrival, Event::Deliver(slot));
         }
@@ -660,6 +689,8 @@ impl<W: Watch> Group<W> {
             host.clock.pause(self.now, SimDuration::ZERO);
         }
         host.member.crash(loss);
+        self.resume(id);
+        self.disconnect(id);
         self.for_owner.retain(|(member, _)| *member != id);
         self.watch.crashed(self.now, &self.hosts[id.index()].member, loss);
     }
@@ -668,6 +699,7 @@ impl<W: Watch> Group<W> {
     pub fn cut(&mut self, from: MemberId, to: Members) {
         self.leave_idle();
         self.network.cut[from.index()] = to;
+        self.connections.were_disturbed = self.connections.exist();
     }
 
     /// Partitions the network into `parts`. A member that is in no part is isolated.

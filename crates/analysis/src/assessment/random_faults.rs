@@ -103,6 +103,7 @@ fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
         VictimKind::AllPods(id) => format!("a node with all pods of {}", service(id)),
         VictimKind::Primary(id) => format!("the primary of {}", service(id)),
         VictimKind::Leader(id) => format!("the leader of {}", layout.consensus_group(id).0),
+        VictimKind::Follower(group, member) => layout.member(group, member),
         VictimKind::Zone(region, zone) => {
             let number = zone.0 - layout.zones(region)[0].1.0;
             match scenario.regions.get_index(usize::from(region.0)) {

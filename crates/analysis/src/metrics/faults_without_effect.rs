@@ -97,7 +97,7 @@ impl MissDetector<'_> {
         let has_members = !self.replication.measure.cluster.leaders.is_empty();
         firing.victims == 0
             && match self.spec.what.hits() {
-                Hits::Messages | Hits::Calls | Hits::Named => false,
+                Hits::Messages | Hits::Calls | Hits::Named => self.spec.target.member.is_some(),
                 // If the scenario has Raft members, assume that a zone or region fault had a target. The members go
                 // down with their zone, but are not counted among the fault's victims.
                 Hits::Zones | Hits::Regions if has_members => false,

@@ -39,6 +39,9 @@ impl Assembly<'_> {
                     world.set_change_route(id, self.layout.service(&name), action.via.unwrap_or_default());
                 }
             }
+            if let Some(member) = spec.target.member {
+                world.set_target_member(id, member);
+            }
             if let Some(container) = &spec.target.container {
                 world.set_target_container(id, container);
             }
@@ -101,7 +104,7 @@ impl Assembly<'_> {
             zone,
             pool: target.pool.as_ref().map(|name| layout.pool(name)),
             node: target.node_number().map(NodeId),
-            count: target.count,
+            count: target.count.or(target.member.map(|_| 1)),
             share: target.percent.map(|percent| percent.fraction()),
         }
     }

@@ -111,6 +111,7 @@ pub struct ClusterMeter {
 pub struct LeaderMeter {
     /// Each leader with the time when it took over. The first entry is the leader at the start of the run.
     pub log: Log<Option<MemberId>>,
+    /// The number of elected leaders. A leader that regains its quorum in the same term is not counted again.
     pub changes: u64,
     /// When the group lost its leader, if it has none now.
     missing_since: Option<Time>,
@@ -122,7 +123,6 @@ pub struct LeaderMeter {
 impl LeaderMeter {
     fn set_leader(&mut self, now: Time, leader: Option<MemberId>) {
         self.log.push(now, leader);
-        self.changes += u64::from(leader.is_some() && now > Time::ZERO);
         if let Some(since) = self.missing_since.take() {
             self.missing += now.since(since);
             self.longest = self.longest.max(now.since(since));
@@ -296,6 +296,9 @@ impl ClusterMeter {
     /// Records what is blocking drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World, now: Time) {
         self.decisions = world.decisions();
+        for (id, group) in world.consensus_groups() {
+            self.leaders.entry(id).or_default().changes = group.leader_changes();
+        }
         self.refusals = world.refused_evictions().to_vec();
         self.preemptions = world.preemptions().to_vec();
         self.mechanisms.clone_from(world.mechanisms());

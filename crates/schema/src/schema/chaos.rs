@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use models::chaos::operator::Act;
 use models::chaos::{Named, Settings};
 use models::schedule::Labels;
-use models::spec::{Disruption, Schedule, Trigger};
+use models::spec::{Disruption, MemberChoice, Schedule, Trigger};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
@@ -194,6 +194,9 @@ pub struct Target {
     /// with the leader). Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
+    /// Selects a Raft member of `component` or of the control plane, by its role or number. Default: any member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub member: Option<MemberChoice>,
     /// Restricts the selection to this region. Default: any region.
     pub region: Option<String>,
     /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0,
@@ -233,6 +236,7 @@ impl Target {
             pod,
             workload,
             component,
+            member,
             region,
             zone,
             pool,
@@ -249,6 +253,11 @@ impl Target {
             percent.map(|percent| format!("{percent} of")),
             workload.clone(),
             component.clone(),
+            member.map(|choice| match choice {
+                MemberChoice::Leader => "leader".to_owned(),
+                MemberChoice::Follower => "follower".to_owned(),
+                MemberChoice::Number(number) => format!("member {number}"),
+            }),
             service.clone(),
             (!labels.is_empty()).then_some(pairs),
             version.clone(),

@@ -2,7 +2,7 @@
 
 use models::chaos::Hits;
 use models::spec::CallPolicy;
-use models::spec::{Disruption, Prerequisite, Schedule, Trigger};
+use models::spec::{Disruption, MemberChoice, Prerequisite, Schedule, Trigger};
 use sim_core::{Ratio, SimDuration};
 
 use super::Check;
@@ -161,6 +161,13 @@ impl Check<'_> {
         if injection.from.count.is_some() || injection.from.percent.is_some() {
             self.invalid(&from, "`count` and `percent` are allowed only in `target`, not in `from`");
         }
+        if injection.from.member.is_some() {
+            self.invalid(&format!("{from}.member"), "`member` is allowed only in `target`, not in `from`");
+        }
+        if injection.target.member.is_some() && injection.target.component.is_none() && !hits.are_members() {
+            let message = "`member` requires a `component` that names a Store, except in LoseMembers, Stop and Replace";
+            self.invalid(&format!("{target}.member"), message);
+        }
         if injection.target.workload.is_some() && hits != Hits::Messages {
             self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));
         }
@@ -254,18 +261,20 @@ impl Check<'_> {
             let help = "set `cluster: (control_plane: Raft(members: 3))`, or select a Store: `target: (component: …)`";
             return self.advise(Code::InvalidValue, format!("{path}.{}", injection.field), message, help);
         };
-        let Target { component, region, zone, count, .. } = injection.target.clone();
+        let Target { component, member, region, zone, count, .. } = injection.target.clone();
         if !injection.what.befalls_members() {
             self.invalid(&format!("{target}.component"), format!("{name} cannot target consensus group members"));
         }
-        if *injection.target != (Target { component, region, zone, count, ..Target::default() }) {
+        if *injection.target != (Target { component, member, region, zone, count, ..Target::default() }) {
             self.invalid(
                 &target,
                 format!(
-                    "{name} selects members by role, so `target` accepts only `component`, `region`, `zone` and `count`"
+                    "{name} selects members by role, so `target` accepts only `component`, `member`, `region`, \
+                     `zone` and `count`"
                 ),
             );
         }
+        self.member_choice(&target, injection.target, group.members);
         if count.is_some_and(|count| count > group.members) {
             self.invalid(
                 &format!("{target}.count"),
@@ -284,6 +293,21 @@ impl Check<'_> {
                 format!("{name} requires at least 2 members in {owner}, because a new member syncs from the others"),
             );
         }
+    }
+
+    /// Checks that a group of this `size` has the members that `target.member` asks for.
+    fn member_choice(&mut self, path: &str, target: &Target, size: u32) {
+        let count = target.count.unwrap_or(1);
+        let last = size.saturating_sub(1);
+        let message = match target.member {
+            Some(MemberChoice::Follower) if count > last => format!("the group's number of followers is {last}"),
+            Some(MemberChoice::Number(number)) if number > last => format!("the members are numbered 0 to {last}"),
+            Some(MemberChoice::Leader | MemberChoice::Number(_)) if count > 1 => {
+                "this selects one member; remove `count`".to_owned()
+            }
+            _ => return,
+        };
+        self.invalid(&format!("{path}.member"), message);
     }
 
     /// Checks that a time-based schedule does not fire too many times in the run.

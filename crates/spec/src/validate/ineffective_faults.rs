@@ -209,7 +209,7 @@ impl EffectCheck<'_> {
                         && (region.is_none() || seats.iter().flatten().any(|seat| Some(seat.0) == region))
                 };
                 (reaches == ReplicationReach::Nothing && group.members > 1 && selects(target) && selects(from))
-                    .then_some("only Latency and Partition affect the messages between its members")
+                    .then_some("only Latency, Loss, Reordering and Partition affect the messages between its members")
             } else {
                 let selects = |side: &Target| {
                     let mut services = self.services(side).into_iter().map(|(_, service)| service);

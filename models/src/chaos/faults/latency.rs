@@ -2,8 +2,8 @@
 //!
 //! Each affected message draws its own extra delay, so the distribution expresses both delay and jitter. By default
 //! only messages to the target are affected, so a call is delayed once. The responses to the target's own calls are
-//! also messages to the target, so they are delayed too, unless `from` restricts the fault to one sender. Messages
-//! between Raft members get the mean delay.
+//! also messages to the target, so they are delayed too, unless `from` restricts the fault to one sender. Between
+//! Raft members, a delayed message also holds up the later ones on its connection.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -88,6 +88,6 @@ impl Disrupt for AddLatency {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Latency { delay: self.delay.clone(), share: self.share };
         world.chaos.disturb(injection, self.both_ways, disturbance);
-        world.delay_members(cx);
+        world.impair_members(cx);
     }
 }

@@ -9,7 +9,7 @@ use sim_core::{Ratio, SettingsError, forward_check};
 
 use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Properties};
+use crate::spec::{Impact, Properties, ReplicationReach};
 use crate::world::World;
 
 /// Packet loss: messages to the target are lost and retransmitted.
@@ -44,13 +44,21 @@ impl Settings for Loss {
         true
     }
 
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn properties(&self) -> Properties {
-        Properties::causing(&[Impact::PacketLoss(self.share.fraction())])
+        Properties {
+            reaches: ReplicationReach::Raft,
+            ..Properties::causing(&[Impact::PacketLoss(self.share.fraction())])
+        }
     }
 }
 
 impl Disrupt for Loss {
-    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.chaos.disturb(injection, self.both_ways, Disturbance::Loss(self.share.fraction()));
+        world.impair_members(cx);
     }
 }

@@ -13,11 +13,12 @@ use sim_core::sim::Cx;
 
 use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::consensus::MemberFault;
 use crate::service::Effect;
 use crate::spec::{Impact, Properties};
 use crate::world::World;
 
-/// Process pause: suspends the target pods' processes until the fault ends.
+/// Process pause: suspends the target pods or Raft members until the fault ends.
 ///
 /// Limitations: the paused process's timeouts on its own downstream calls keep running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -33,6 +34,10 @@ impl Settings for Pause {
         true
     }
 
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn properties(&self) -> Properties {
         Properties { keeps_connections_open: true, ..Properties::causing(&[Impact::Outage]) }
     }
@@ -40,7 +45,10 @@ impl Settings for Pause {
 
 impl Disrupt for Pause {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        if injection.target().component.is_some() {
+        if !injection.members.is_empty() {
+            return world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Pause);
+        }
+        if injection.target().component.is_some_and(|id| world.chaos.hosts.get(id).is_some()) {
             world.chaos.disturb(injection, true, Disturbance::Partition);
             return world.disturb_components(cx);
         }

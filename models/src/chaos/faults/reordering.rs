@@ -8,7 +8,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Properties};
+use crate::spec::{Impact, Properties, ReplicationReach};
 use crate::world::World;
 
 /// Message reordering: delays a percentage of messages, so that later ones overtake them.
@@ -40,14 +40,19 @@ impl Settings for Reordering {
         true
     }
 
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn properties(&self) -> Properties {
-        Properties::causing(&[Impact::Delay(self.gap.as_secs_f64())])
+        Properties { reaches: ReplicationReach::Raft, ..Properties::causing(&[Impact::Delay(self.gap.as_secs_f64())]) }
     }
 }
 
 impl Disrupt for Reordering {
-    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Reordering { share: self.share.fraction(), gap: self.gap };
         world.chaos.disturb(injection, self.both_ways, disturbance);
+        world.impair_members(cx);
     }
 }

@@ -18,7 +18,7 @@
 //! A value is the index of the write that produced it, which is enough to detect stale reads.
 //!
 //! Not modelled: member capacity, value sizes, range queries, transactions and watches. Messages between clients and
-//! members take the mean network latency and are affected only by partitions.
+//! members have no jitter.
 
 mod linearizability;
 mod lock;
@@ -48,8 +48,8 @@ use crate::consensus::{ConsensusGroup, RaftGroup};
 /// A key-value store replicated with Raft, modelled on etcd 3.4.
 ///
 /// Limitations: a store has unlimited capacity. Value sizes, range queries, transactions and watches are not modelled.
-/// After a leader fails, a client retries its write safely, unless the leader is stalled on its disk. In etcd, the
-/// write times out after 7s in both cases, and the application must decide whether to retry. Among equally near
+/// After a leader fails, a client retries its write safely, unless the leader is paused or waits for its disk. In
+/// etcd, the write always times out after 7s, and the application must decide whether to retry. Among equally near
 /// members, a client avoids one that is stalled on its disk, whereas etcd clients use round robin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -201,6 +201,7 @@ impl Settings for Store {
             acknowledged: BTreeMap::new(),
             locks: Locks::default(),
             phases: RequestRng::new(context.seed.stream("leases").next_u64()),
+            losses: RequestRng::new(context.seed.stream("packet loss").next_u64()),
             electorates: context.electorates,
             histories: self.check.then(Histories::default),
             is_broken: false,
@@ -233,6 +234,8 @@ struct StoreState {
     /// The random stream that staggers the initial leases. For each service's initial leader, it draws the time since
     /// the last lease renewal.
     phases: RequestRng,
+    /// The random stream for `network.loss` between clients and members.
+    losses: RequestRng,
     /// The services that elect their leader with a lock in this store.
     electorates: Vec<ServiceId>,
     histories: Option<Histories>,
@@ -374,7 +377,8 @@ impl StoreState {
         }
         (operation.member, operation.stage) = (member, Stage::Sending);
         operation.message = member.map(|member| {
-            let delay = env.travel(env.place(operation.client.replica), self.group.place(member));
+            let delay =
+                env.travel_with_loss(env.place(operation.client.replica), self.group.place(member), &mut self.losses);
             env.after(after + delay, id * KINDS + ARRIVES)
         });
     }
@@ -396,13 +400,15 @@ impl StoreState {
         let Operation { entry, member, client, accepted_by, .. } = *operation;
         let member = member.expect("the operation was sent to a member");
         let leader = self.group.member(member).leader();
+        let hangs = |id: MemberId| self.group.is_stalled(id) || self.group.is_paused(id);
         match client.does {
+            _ if self.group.is_paused(member) => {}
             PEEK => self.respond(env, id),
             GET => self.group.step(member, Input::Read(id)),
             _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.respond(env, id),
-            // Do not retry a write that a leader accepted before it stalled on its disk. That leader is still
+            // Do not retry a write that a leader accepted before it stalled or paused. That leader is still
             // connected, so nothing signals the failure.
-            _ if accepted_by.is_some_and(|by| self.group.is_stalled(by) && self.group.reaches(member, by)) => {}
+            _ if accepted_by.is_some_and(|by| hangs(by) && self.group.reaches(member, by)) => {}
             _ if self.leads(member) => self.propose(member, id),
             // Without a leader, the write waits until one is elected.
             _ => leader.into_iter().for_each(|leader| self.forward_or_redirect(env, id, member, leader)),
@@ -446,11 +452,16 @@ impl StoreState {
         }
     }
 
-    /// Handles the arrival of a forwarded write at the member that the follower believes to be the leader.
+    /// Passes a forwarded write to the member that the follower believes to be the leader.
     fn forwarded(&mut self, id: u64) {
-        let member = self.operations[&id].member.expect("the operation was sent to a member");
-        let leader = self.group.member(member).leader();
-        if let Some(leader) = leader.filter(|leader| self.leads(*leader) && self.group.reaches(member, *leader)) {
+        let operation = self.operations.get_mut(&id).expect("the operation is pending");
+        let member = operation.member.expect("the operation was sent to a member");
+        let Some(leader) = self.group.member(member).leader() else { return };
+
+        if self.group.is_paused(leader) {
+            operation.accepted_by = Some(leader);
+        }
+        if self.group.forward(member, leader, id) && self.leads(leader) {
             self.propose(leader, id);
         }
     }
@@ -471,7 +482,8 @@ impl StoreState {
             env.emit(STALE, u64::from(state < operation.due));
             operation.seen = state;
         }
-        let delay = env.travel(self.group.place(member), env.place(operation.client.replica));
+        let delay =
+            env.travel_with_loss(self.group.place(member), env.place(operation.client.replica), &mut self.losses);
         if let Some(timer) = operation.message.replace(env.after(delay, id * KINDS + RETURNS)) {
             env.cancel(timer);
         }
@@ -616,7 +628,18 @@ impl StoreState {
                     _ => {}
                 }
             }
-            let knows = |id: MemberId| (self.group.member(id).leader(), self.group.member(id).term());
+            if let Some((leader, id)) = self.group.next_forwarded() {
+                let is_awaited = self.operations.get(&id).is_some_and(|operation| operation.stage == Stage::Processing);
+                if is_awaited && self.leads(leader) {
+                    self.propose(leader, id);
+                }
+                continue;
+            }
+            // A paused member counts as knowing no leader, so that its operations start when it resumes.
+            let knows = |id: MemberId| {
+                let member = self.group.member(id);
+                (member.leader().filter(|_| !self.group.is_paused(id)), member.term())
+            };
             let informed: Vec<MemberId> =
                 self.group.ids().filter(|id| knows(*id) != self.known[id.index()] && knows(*id).0.is_some()).collect();
             self.known = self.group.ids().map(knows).collect();

@@ -1,6 +1,7 @@
 //! Tests that every fault either affects its target, or is reported by validation as unable to.
 
 mod every_target;
+mod raft_members;
 
 use sim_core::results::Results;
 
@@ -148,8 +149,8 @@ fn check_explains_invalid_or_ineffective_faults_and_locations() {
         let found = diagnostics("shared-cache", &overrides);
         assert!(found.contains(expected), "{found}");
     }
-    let loss = r#"faults=[(what: Loss(share: "5%"), target: (region: "eu"), when: At("1s"))]"#;
-    assert!(diagnostics("store-zones", &[loss]).contains(r#"on the replication of "config" is not modelled"#));
+    let limit = r#"faults=[(what: Bandwidth(per_second: "1MB"), target: (region: "eu"), when: At("1s"))]"#;
+    assert!(diagnostics("store-zones", &[limit]).contains(r#"on the replication of "config" is not modelled"#));
 }
 
 #[test]

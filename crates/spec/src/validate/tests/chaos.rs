@@ -147,7 +147,10 @@ fn lose_members_fault_requires_a_raft_control_plane() {
     assert_eq!(members(fault("target: (count: 3), when: At(\"1min\"), lasts: \"1min\"")), None);
     for (invalid, message) in [
         ("target: (count: 4), when: At(\"1min\")", "at most 3, the number of members of the control plane"),
-        ("target: (service: \"shop\"), when: At(\"1min\")", "accepts only `component`, `region`, `zone` and `count`"),
+        (
+            "target: (service: \"shop\"), when: At(\"1min\")",
+            "accepts only `component`, `member`, `region`, `zone` and `count`",
+        ),
         ("when: Monkey(level: 0.1, every: \"1min\")", "Monkey selects targets at random"),
     ] {
         let output = members(fault(invalid)).unwrap_or_else(|| panic!("{invalid} should be rejected"));

@@ -55,7 +55,7 @@ fn invalid_components_and_uses_are_rejected() {
         (r#"members: 5"#, r#"members: 50"#),
         (r#"lease: "10s""#, r#"lease: "10ms""#),
         (r#"what: LoseMembers"#, r#"what: LoseMembers, from: (component: "pages")"#),
-        (r#"what: LoseMembers"#, r#"what: Crash"#),
+        (r#"what: LoseMembers"#, r#"what: DeletePods"#),
         (r#"what: LoseMembers"#, r#"lasts: "9s", what: LoseMembers(disk: Empty)"#),
         (r#"do: Replace"#, r#"do: Replace(boot: "0s")"#),
         (r#"do: Replace"#, r#"lasts: "9s", do: Replace"#),

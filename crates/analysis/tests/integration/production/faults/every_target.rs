@@ -132,8 +132,8 @@ fn no_fault_on_pods_nodes_zones_or_regions_is_silently_ignored() {
 #[test]
 fn no_fault_on_a_component_is_silently_ignored() {
     let affected = check_all(&COMPONENTS.map(|name| format!("component: {name:?}")));
-    // Nine faults affect each of the four remote components, and six affect the store.
-    assert_eq!(affected, 4 * 9 + 6);
+    // Nine faults affect each of the four remote components, and ten affect the store.
+    assert_eq!(affected, 4 * 9 + 10);
 }
 
 #[test]

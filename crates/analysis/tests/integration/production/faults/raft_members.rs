@@ -1,0 +1,139 @@
+//! Tests that network and process faults reach Raft members.
+//!
+//! The figures of etcd are those of 3.4.16 with three members, pre-vote and 20 writes per second.
+
+use std::path::Path;
+
+use gameday_spec::text::Source;
+use sim_core::results::Results;
+
+use super::value;
+use crate::support::simulate;
+
+const BETWEEN_MEMBERS: &str = r#"from: (component: "kv"), target: (component: "kv")"#;
+
+fn try_run(fields: &str) -> Result<Results, String> {
+    let text = format!(
+        r#"Scenario(name: "store", duration: "3min", regions: {{ "eu": (zones: 3) }},
+        components: {{ "kv": Store(check: true) }},
+        services: {{ "app": (replicas: 3, workers: None, endpoints: {{ "put": [Use(of: "kv", to: "put")] }}) }},
+        workloads: {{ "users": (to: "app/put", rate: "20/s", keys: Uniform(keys: 100)) }}, {fields})"#
+    );
+    let loaded = gameday_analysis::parse(&Source::new("store.ron", text), Path::new("."));
+    loaded.map(|loaded| simulate(&loaded)).map_err(|errors| errors.render(false))
+}
+
+fn run(fields: &str) -> Results {
+    let results = try_run(fields).unwrap_or_else(|errors| panic!("{errors}"));
+    assert_eq!(store(&results, "violations"), 0.0);
+    results
+}
+
+/// A run with one fault at 30 s.
+fn with_fault(fault: &str) -> Results {
+    run(&format!(r#"faults: [(when: At("30s"), {fault})]"#))
+}
+
+fn on_member(member: &str, fault: &str) -> Results {
+    with_fault(&format!(r#"target: (component: "kv", member: {member}), {fault}"#))
+}
+
+fn store(results: &Results, metric: &str) -> f64 {
+    value(results, "component", "kv", metric)
+}
+
+fn latency(results: &Results, statistic: &str) -> f64 {
+    value(results, "workload", "users", &format!("latency.{statistic}"))
+}
+
+fn elections_and_failures(results: &Results) -> (f64, f64) {
+    (store(results, "leader_changes"), store(results, "gave_up"))
+}
+
+#[track_caller]
+fn assert_agrees(simulated: f64, measured: f64) {
+    assert!((measured / 1.5..=measured * 1.5).contains(&simulated), "{simulated}, but etcd has {measured}");
+}
+
+#[test]
+fn twelve_short_cuts_cause_no_election_and_lose_no_write() {
+    let cuts = r#"what: Partition, when: Every(interval: "10s", until: "130s"), lasts: "300ms""#;
+    let results = run(&format!("faults: [({cuts}, {BETWEEN_MEMBERS})]"));
+    assert_eq!(elections_and_failures(&results), (0.0, 0.0));
+    assert_agrees(latency(&results, "p999"), 739.0);
+}
+
+#[test]
+fn heavy_packet_loss_delays_writes_by_seconds_and_fails_some() {
+    let fault = format!(r#"faults: [(what: Loss(share: "20%"), when: At("1s"), {BETWEEN_MEMBERS})]"#);
+    for fields in [&fault, r#"network: (loss: "20%")"#] {
+        let results = run(fields);
+        assert_agrees(store(&results, "put.p99"), 5_800.0);
+        assert!(store(&results, "gave_up") > 0.01 * store(&results, "committed"), "{fields}");
+    }
+}
+
+#[test]
+fn each_message_draws_its_own_delay() {
+    let results = with_fault(&format!(r#"what: Latency(delay: "500ms", share: "0.5%"), {BETWEEN_MEMBERS}"#));
+    assert!(latency(&results, "p50") < 10.0);
+    assert!(latency(&results, "p999") > 500.0);
+}
+
+#[test]
+fn only_a_pause_beyond_the_election_timeout_deposes_the_leader() {
+    let short = on_member("Leader", r#"what: Pause, lasts: "700ms""#);
+    assert_eq!(elections_and_failures(&short), (0.0, 0.0));
+    assert_agrees(latency(&short, "p999"), 700.0);
+
+    let (elections, failures) = elections_and_failures(&on_member("Leader", r#"what: Pause, lasts: "5s""#));
+    assert_eq!(elections, 1.0);
+    assert!(failures > 0.0);
+}
+
+#[test]
+fn a_fault_causes_an_election_only_if_it_hits_the_leader() {
+    let lasting = ["Pause", "Partition", "Partition(one_way: true)", "LoseMembers"];
+    for what in lasting.map(|what| format!(r#"{what}, lasts: "20s""#)).iter().map(String::as_str).chain(["Crash"]) {
+        let elections = |member| store(&on_member(member, &format!("what: {what}")), "leader_changes");
+        assert_eq!(["Leader", "Follower"].map(elections), [1.0, 0.0], "{what}");
+        assert_eq!(["Number(0)", "Number(1)", "Number(2)"].map(elections).iter().sum::<f64>(), 1.0, "{what}");
+    }
+}
+
+#[test]
+fn an_operator_replaces_the_follower_that_was_lost() {
+    let target = r#"target: (component: "kv", member: Follower)"#;
+    for seed in 1..=6 {
+        let results = run(&format!(
+            r#"seed: {seed}, faults: [(what: LoseMembers(disk: Empty), {target}, when: At("5s"))],
+            actions: [(do: Replace(boot: "1s"), {target}, when: At("10s"))]"#
+        ));
+        let roles = results.entries("members", ["role"]).concat();
+        assert!(!roles[roles.len() - 3..].contains(&"down"), "{seed}");
+    }
+}
+
+#[test]
+fn a_crash_of_the_leader_is_no_loss_of_quorum() {
+    for seed in 1..=6 {
+        let crash = r#"(what: Crash, target: (component: "kv", member: Leader), when: At("10s"))"#;
+        let results = run(&format!("seed: {seed}, faults: [{crash}]"));
+        assert_eq!(results.entries("decisions", ["kind"]).concat(), ["election timeout"], "{seed}");
+    }
+}
+
+#[test]
+fn a_member_that_cannot_exist_is_rejected() {
+    let cases = [
+        (r#"target: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
+        (r#"target: (component: "kv", member: Follower, count: 3)"#, "followers is 2"),
+        (r#"target: (component: "kv", member: Leader, count: 2)"#, "selects one member"),
+        (r#"target: (service: "app", member: Leader)"#, "requires a `component`"),
+        (r#"from: (component: "kv", member: Leader)"#, "only in `target`"),
+    ];
+    for (selector, expected) in cases {
+        let errors = try_run(&format!(r#"faults: [(what: Partition, when: At("1s"), {selector})]"#)).err().unwrap();
+        assert!(errors.contains(expected), "{errors}");
+    }
+}

@@ -1,0 +1,64 @@
+//! Selects the Raft members that a fault or operator action hits.
+
+use gameday_algorithms::ids::FaultId;
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::Rng;
+use sim_core::sim::Cx;
+
+use super::Hits;
+use super::draws::VictimKind;
+use crate::consensus::GroupMember;
+use crate::world::World;
+
+/// A member of a Raft group. A role is looked up when the fault starts, and the fault then stays on that member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum MemberChoice {
+    /// The leader. The fault hits nothing while the group has none.
+    Leader,
+    /// A random member other than the leader, or `count` of them.
+    Follower,
+    /// The member with this number in the output file `members.csv`, from 0.
+    Number(u32),
+}
+
+impl World {
+    /// Aims a fault at a member of the Raft groups that it targets. The fault's target must have a `count`.
+    #[doc(hidden)]
+    pub fn set_target_member(&mut self, fault: FaultId, choice: MemberChoice) {
+        self.chaos.member_choices.insert(fault, choice);
+    }
+
+    /// Selects the victims of a fault in each group that it targets.
+    pub(super) fn choose_members(&mut self, cx: &mut Cx<'_, World>, id: FaultId, rng: &mut Rng) -> Vec<GroupMember> {
+        let hits = self.chaos.faults[id].hits;
+        let target = self.chaos.faults[id].target.clone();
+        let count = target.count.or(hits.are_members().then_some(1)).map_or(usize::MAX, |count| count as usize);
+        let Some(&choice) = self.chaos.member_choices.get(&id) else {
+            return self.first_members(cx, &target, hits, count);
+        };
+
+        let mut candidates = self.first_members(cx, &target, hits, usize::MAX);
+        candidates.retain(|&(group, member)| {
+            let leads = self.consensus_group(group).latest_leader() == Some(member);
+            match choice {
+                MemberChoice::Leader => leads,
+                MemberChoice::Follower => !leads,
+                MemberChoice::Number(number) => u32::from(member.0) == number,
+            }
+        });
+
+        let groups = candidates.chunk_by(|first, second| first.0 == second.0);
+        if hits == Hits::Seats {
+            // An operator replaces the failed members, which come first.
+            return groups.flat_map(|members| members.iter().take(count).copied()).collect();
+        }
+
+        let mut victims = Vec::new();
+        for members in groups {
+            victims.extend(target.draw(members.to_vec(), None, |(_, member)| u64::from(member.0), rng));
+        }
+        self.note_draw(id, &candidates, &victims, |_, (group, member)| vec![VictimKind::Follower(group, member)]);
+        victims
+    }
+}
