@@ -96,7 +96,12 @@ fn check(browser: &Browser, axe: &str, address: &str, place: &str) {
         browser.screen(screen);
         browser.media("", scheme);
         browser.open(address);
-        let first = if screen == WIDE { ".badge, .headline, .next, nav, .numbers" } else { ".badge, .headline, nav" };
+        let first = match screen {
+            // A sweep has its numbers in its headline and its ranked table.
+            WIDE if place.starts_with("sweep") => ".badge, .headline, .next, nav",
+            WIDE => ".badge, .headline, .next, nav, .numbers",
+            _ => ".badge, .headline, nav",
+        };
         assert_eq!(browser.texts(first).len(), first.split(',').count(), "{place}");
         assert_eq!(failing(first, "box.bottom > innerHeight"), none, "{place}: below the first screen");
         assert!(!browser.texts(".lead figure").is_empty(), "{place}: no chart");
