@@ -164,7 +164,14 @@ impl World {
                 assert!(!node.removed, "{pod:?} is on a node that is gone");
                 assert_eq!(node.pods.iter().filter(|&&other| other == pod).count(), 1, "{pod:?} is on its node once");
                 let stays_down = self.cluster.stays_down(pod);
-                record.containers.check(node.alive, record.deleting.is_some(), record.timer.is_some(), stays_down);
+                let awaits_report =
+                    self.cluster.is_on_cut_off_node(pod) && record.deleting.is_some() && !record.containers.any_runs();
+                record.containers.check(
+                    node.alive && !awaits_report,
+                    record.deleting.is_some(),
+                    record.timer.is_some(),
+                    stays_down,
+                );
             }
         }
         let kept = (replica_set.active, replica_set.ready, replica_set.marked);

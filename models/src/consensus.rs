@@ -13,7 +13,7 @@
 //! stays down until an operator replaces it (`consensus/replacement.rs`). Likewise, etcd refuses to start a member that
 //! "has already been bootstrapped".
 //!
-//! Not modelled: slow machines, and the bandwidth between members.
+//! Not modelled: the bandwidth between members.
 
 mod replacement;
 
@@ -38,8 +38,8 @@ use crate::world::{Event, Fact, World};
 
 /// A Raft consensus group, such as an etcd cluster.
 ///
-/// Limitations: slow machines and the bandwidth between members are not modelled. A replacement member keeps its
-/// predecessor's name and location, and the transfer of a large snapshot takes no extra time.
+/// Limitations: the bandwidth between members is not modelled. A replacement member keeps its predecessor's name and
+/// location. Only the snapshots of a `Store` can have a size.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftGroup {
@@ -200,9 +200,19 @@ impl ConsensusGroup {
         self.group.is_paused(id)
     }
 
-    /// Forwards a command to `leader`. Returns true if it has arrived, and otherwise leaves it to `next_forwarded`.
-    pub(crate) fn forward(&mut self, from: MemberId, leader: MemberId, command: u64) -> bool {
-        self.group.forward(from, leader, command)
+    /// Whether a command that is forwarded now would only take the usual latency.
+    pub(crate) fn forwards_freely(&self, from: MemberId, leader: MemberId) -> bool {
+        self.group.forwards_freely(from, leader)
+    }
+
+    /// Forwards a command to `leader`. `next_forwarded` returns it, unless it is lost.
+    pub(crate) fn forward(&mut self, from: MemberId, leader: MemberId, command: u64) {
+        self.group.forward(from, leader, command);
+    }
+
+    /// Gives the members a state of `bytes`, whose snapshots are sent and restored at these bytes per second.
+    pub(crate) fn load_state(&mut self, bytes: u64, send_rate: f64, restore_rate: f64) {
+        self.group.load_state(bytes, send_rate, restore_rate);
     }
 
     /// Returns the next forwarded command that has arrived late, with its receiver.
@@ -559,7 +569,6 @@ impl World {
     /// Removes the faults of one injection. Members recover unless another fault affects them.
     pub(crate) fn clear_member_faults(&mut self, cx: &mut Cx<'_, World>, injection: InjectionId) {
         self.change_consensus_groups(cx, |_, group| group.change(|faults| faults.retain(|(by, ..)| *by != injection)));
-        self.partition_members(cx);
     }
 
     /// Applies the current network partitions to the links between members.

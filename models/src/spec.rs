@@ -13,4 +13,5 @@ pub use crate::chaos::schedule::{On, Schedule};
 pub use crate::chaos::trigger::Trigger;
 pub use crate::component::kinds::Component;
 pub use crate::component::pool::client_side::Pool;
+pub use crate::component::raft_key_value_store::Store;
 pub use crate::service::queue::Discipline;

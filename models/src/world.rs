@@ -244,6 +244,7 @@ impl World {
         self.transits = self.network.routes().map(transit).collect();
         self.start_components(cx);
         self.start_consensus_groups(cx);
+        self.update_health_checks(cx);
         self.start_replica_sets(cx, stopped);
         if stopped() {
             return;
@@ -256,7 +257,7 @@ impl World {
         self.start_scaling(cx);
         self.cluster.start_releases(cx);
         self.pipelines.start(cx);
-        self.cluster.start_monitoring(cx, self.chaos.targets_nodes());
+        self.cluster.start_monitoring(cx, self.chaos.targets_nodes(&self.cluster));
         self.begin_connected(cx);
         self.sample(cx);
         self.requests.start_workloads(cx);
@@ -359,7 +360,11 @@ impl World {
                 (Gauge::Running, &levels.running),
             ];
             gauges.into_iter().map(move |(gauge, level)| {
-                let integral = u64::try_from(level.integral(now)).unwrap_or(u64::MAX);
+                let mut integral = level.integral(now);
+                if gauge == Gauge::Working && levels.was_stressed {
+                    integral = service.all_replicas().map(|replica| self.servers.cpu_time(now, replica)).sum();
+                }
+                let integral = u64::try_from(integral).unwrap_or(u64::MAX);
                 Fact::Sampled { service: id, gauge, value: level.value(), integral }
             })
         })

@@ -84,6 +84,9 @@ fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value
 
 fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static str> {
     let Fault { what, target, from, .. } = fault;
+    if fault.new_pods {
+        return Err("Chaos Mesh does not inject a fault into the pods that start later");
+    }
     // A network fault without a target affects all traffic from its source. Export it as an experiment that selects the
     // source's pods and leaves the other end of the connection unspecified.
     let is_outgoing = *target == Target::default() && from.service.is_some();

@@ -430,6 +430,10 @@ pub const SHORT_SCENARIOS: &[(&str, &[&str])] = &[
     ),
     ("small-model-first", &["duration=60s", "replications=2"]),
     (
+        "snapshot-loop",
+        &["duration=90s", "replications=2", r#"faults[0].when=At("5s")"#, "components.config.snapshots.size=1GB"],
+    ),
+    (
         "sold-out",
         &[
             "duration=4min",

@@ -23,9 +23,9 @@ pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "release-strategies" "replica-lag" "request-from-india" "resilience-score" "resilience-stack" "restore-drill"
     "retry-storm" "retry-storm-survives" "rolling-loses-requests" "rolling-members" "rolling-zero-downtime"
     "rollout-scales-hpa" "scripted-autoscaler" "self-healing" "shadow-that-hurts" "slow-dependency" "slow-start-hpa"
-    "small-model-first" "sold-out" "split-brain" "spot-reclaim" "staging" "stuck-stateful-set" "tail-hedging"
-    "ten-million-users" "tight-liveness" "token-refresh" "vector-search" "worldcup98" "worldcup98-autoscaled"
-    "zone-outage"
+    "small-model-first" "snapshot-loop" "sold-out" "split-brain" "spot-reclaim" "staging" "stuck-stateful-set"
+    "tail-hedging" "ten-million-users" "tight-liveness" "token-refresh" "vector-search" "worldcup98"
+    "worldcup98-autoscaled" "zone-outage"
 };
 
 /// The path and text of each built-in study. No scenario has the name of one.

@@ -13,7 +13,7 @@ use super::draws::VictimKind;
 use super::operator::Act;
 use super::target::Drawn;
 use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target};
-use crate::cluster::Command;
+use crate::cluster::{Cluster, Command};
 use crate::consensus::{GroupMember, MemberFault};
 use crate::service::Effect;
 use crate::world::{Event, Fact, World};
@@ -39,6 +39,10 @@ pub struct Injection {
     /// The effects on the victim pods. They also apply to pods that start later if `affects_new_pods` is set.
     effects: Vec<Effect>,
     affects_new_pods: bool,
+    /// Whether the target is a component or the control plane, rather than pods or nodes.
+    pub(super) is_outside_pods: bool,
+    /// When the fault's `lasts` elapses, or `Time::MAX`.
+    pub(super) ends: Time,
 }
 
 impl Injection {
@@ -67,11 +71,6 @@ impl Injection {
         &self.nodes
     }
 
-    /// Whether the victims are Raft members rather than pods or nodes.
-    fn targets_members(&self, hits: Hits) -> bool {
-        hits.are_members() || self.target.component.is_some()
-    }
-
     /// Extends the injection's effects to matching pods that start while it is active, unless the target selects a
     /// random subset.
     pub fn include_new_pods(&mut self) {
@@ -90,9 +89,8 @@ impl Injection {
             drawn.order_by(Ord::cmp);
             drawn
         }
-        self.target.is_drawn().then(|| match self.target.component {
-            Some(_) => Drawn::Members(sorted(&self.members)),
-            None => Drawn::Pods(sorted(&self.pods)),
+        self.target.is_drawn().then(|| {
+            if self.is_outside_pods { Drawn::Members(sorted(&self.members)) } else { Drawn::Pods(sorted(&self.pods)) }
         })
     }
 }
@@ -114,10 +112,17 @@ impl Chaos {
         (self.faults[id].hits != Hits::Named).then_some(&self.faults[id].target)
     }
 
-    /// Whether any fault targets nodes, zones or regions.
-    pub(crate) fn targets_nodes(&self) -> bool {
-        let mut kinds = self.faults.iter().map(|fault| fault.hits);
-        kinds.any(|hits| matches!(hits, Hits::Nodes | Hits::Zones | Hits::Regions))
+    /// Whether any fault can take a node down, or cut it off from the control plane.
+    pub(crate) fn targets_nodes(&self, cluster: &Cluster) -> bool {
+        // Without Raft members, a node's control plane is in its own region.
+        let crosses_regions = cluster.consensus_groups().next().is_some();
+        self.faults.iter().any(|fault| match fault.hits {
+            Hits::Messages => [&fault.target, &fault.from].into_iter().any(|target| {
+                let is_whole_region = target.is_place() && target.zone.is_none();
+                target.selects_machines() && (crosses_regions || !is_whole_region)
+            }),
+            hits => matches!(hits, Hits::Nodes | Hits::Zones | Hits::Regions),
+        })
     }
 }
 
@@ -132,7 +137,7 @@ impl World {
     /// Whether the control plane watches the nodes, which it does from the start if any of them can fail.
     #[doc(hidden)]
     pub fn monitors_nodes(&self) -> bool {
-        self.cluster.needs_monitoring(self.chaos.targets_nodes())
+        self.cluster.needs_monitoring(self.chaos.targets_nodes(&self.cluster))
     }
 
     /// Schedules a fault that has been added to a running world, in the order that it would have had from the start.
@@ -156,6 +161,12 @@ impl World {
     /// [`MemoryStress`](super::MemoryStress). Call this before the fault is injected.
     pub fn set_target_container(&mut self, fault: FaultId, container: &str) {
         self.cluster.set_target_container(fault, container);
+    }
+
+    /// Makes a fault also affect the matching pods that start while it is active.
+    #[doc(hidden)]
+    pub fn extend_to_new_pods(&mut self, fault: FaultId) {
+        self.chaos.on_new_pods.insert(fault);
     }
 
     /// Enables the guard: if a steady-state check fails while a fault is active, all faults are ended.
@@ -194,7 +205,7 @@ impl World {
         let victims = match hits {
             Hits::Named => 1,
             _ if injection.target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
-            _ if injection.targets_members(hits) => injection.members.len() as u32,
+            _ if injection.is_outside_pods => injection.members.len() as u32,
             _ => injection.pods.len().max(injection.nodes.len()) as u32,
         };
         if is_probabilistic && victims == 0 {
@@ -240,8 +251,11 @@ impl World {
         let mut zones = Vec::new();
         let mut members = Vec::new();
         let mut hosting_zones = Vec::new();
+        let ends = fault.lasts.map_or(Time::MAX, |duration| cx.now + duration);
+        let is_outside_pods =
+            hits.are_members() || target.component.is_some() || self.chaos.member_choices.contains_key(&id);
         match hits {
-            _ if hits.are_members() || target.component.is_some() => {
+            _ if is_outside_pods => {
                 members = self.choose_members(cx, id, &mut rng);
             }
             Hits::Named | Hits::Members | Hits::Seats => {}
@@ -318,7 +332,9 @@ impl World {
             hosting_zones,
             pools,
             effects,
-            affects_new_pods: false,
+            affects_new_pods: self.chaos.on_new_pods.contains(&id),
+            is_outside_pods,
+            ends,
         }
     }
 
@@ -354,7 +370,7 @@ impl World {
         self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
         self.clear_member_faults(cx, id);
-        self.impair_members(cx);
+        self.network_changed(cx);
         for &node in &injection.nodes {
             self.end_node_outage(cx, node, id);
         }
@@ -418,8 +434,13 @@ impl World {
                 self.chaos.occurred(cx, Occurrence::NodeLost);
             }
         }
+        self.stop_servers(cx, injection, Loss::Power);
+    }
+
+    /// Stops the injection's Raft members and remote components.
+    pub(super) fn stop_servers(&mut self, cx: &mut Cx<'_, World>, injection: &Injection, loss: Loss) {
         if !injection.members.is_empty() {
-            self.inject_member_fault(cx, injection.id, &injection.members, MemberFault::Silence(Loss::Power));
+            self.inject_member_fault(cx, injection.id, &injection.members, MemberFault::Silence(loss));
         }
         if self.chaos.hosts.lose(injection.id, &injection.hosting_zones, injection.target.component) {
             self.disturb_components(cx);

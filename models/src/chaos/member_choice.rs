@@ -38,7 +38,9 @@ impl World {
             return self.first_members(cx, &target, hits, count);
         };
 
-        let mut candidates = self.first_members(cx, &target, hits, usize::MAX);
+        // A fault on a number also hits a member that is down, and is still there when that returns.
+        let among = if matches!(choice, MemberChoice::Number(_)) { Hits::Seats } else { hits };
+        let mut candidates = self.first_members(cx, &target, among, usize::MAX);
         candidates.retain(|&(group, member)| {
             let leads = self.consensus_group(group).latest_leader() == Some(member);
             match choice {
@@ -49,7 +51,7 @@ impl World {
         });
 
         let groups = candidates.chunk_by(|first, second| first.0 == second.0);
-        if hits == Hits::Seats {
+        if among == Hits::Seats {
             // An operator replaces the failed members, which come first.
             return groups.flat_map(|members| members.iter().take(count).copied()).collect();
         }

@@ -22,6 +22,7 @@ pub(crate) mod draws;
 pub(crate) mod faults;
 mod injection;
 pub(crate) mod member_choice;
+mod message_delays;
 mod network_rules;
 pub mod operator;
 pub(crate) mod properties;
@@ -45,6 +46,7 @@ pub use gameday_algorithms::ids::{AlertId, CheckId, FaultId, InjectionId};
 use gameday_algorithms::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
 use gameday_algorithms::support::table::Table;
 pub use injection::Injection;
+pub(crate) use message_delays::MessageDelays;
 pub(crate) use network_rules::{Fate, Links, Message, Transmission};
 pub use network_rules::{Resend, ResendId};
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, Random, Recur, Times};
@@ -371,6 +373,8 @@ pub(crate) struct Chaos {
     victims: victims::VictimLog,
     draws: BTreeMap<FaultId, draws::Draws>,
     member_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
+    /// The faults that also affect the pods that start later.
+    on_new_pods: BTreeSet<FaultId>,
     /// The active network fault rules.
     links: Links,
     /// The servers of remote components.

@@ -4,7 +4,8 @@
 //! with a few integer comparisons. Nothing is cached, so nothing goes stale when pods change. Each fault draws from its
 //! own substream of the request's random stream, so adding a rule does not change other draws.
 //!
-//! Kubelet probes stay on their node and are never affected.
+//! A rule whose selectors name a region, zone, pool or node acts between machines. Any other acts on the interfaces of
+//! pods, as in Chaos Mesh. Only the first kind reaches node leases, and only the second the kubelet's probes.
 
 use gameday_algorithms::api::DnsCache;
 use gameday_algorithms::ids::{CallId, InjectionId, ReplicaId, ServiceId};
@@ -15,10 +16,10 @@ use gameday_algorithms::raft::group::Impairment;
 use gameday_algorithms::support::slots::{SlotId, Slots};
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Draw, Recordings, RequestRng, Sampler, SimDuration, Time};
+use sim_core::{Draw, RequestRng, Sampler, SimDuration, Time};
 
 use super::target::{Drawn, Side};
-use super::{Bandwidth, Chaos, Injection, Target};
+use super::{Bandwidth, Chaos, Injection, MessageDelays, Target};
 use crate::cluster::Cluster;
 use crate::requests::attribution::Kind;
 use crate::requests::call::Origin;
@@ -70,7 +71,9 @@ pub(super) struct Rule {
     /// The randomly chosen destinations that this rule affects, if `to` selects a random subset.
     drawn: Option<Drawn>,
     both_ways: bool,
-    disturbance: Disturbance,
+    pub(super) disturbance: Disturbance,
+    /// The time by which the rule will have been removed.
+    pub(super) ends: Time,
 }
 
 /// The active network fault rules.
@@ -84,12 +87,60 @@ pub(crate) struct Links {
 impl Rule {
     /// Whether a message from `from` to `to` matches the rule in its forward direction.
     fn is_between(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
-        self.from.has(None, from, servers, cluster) && self.to.has(self.drawn.as_ref(), to, servers, cluster)
+        let is_on_path = match (from, to) {
+            (Side::Kubelet, _) | (_, Side::Kubelet) => !self.is_between_machines(),
+            (Side::Node(_) | Side::Machine(_), _) | (_, Side::Node(_) | Side::Machine(_)) => self.is_between_machines(),
+            _ => true,
+        };
+        is_on_path
+            && self.from.has(None, from, servers, cluster)
+            && self.to.has(self.drawn.as_ref(), to, servers, cluster)
+    }
+
+    fn is_between_machines(&self) -> bool {
+        self.from.selects_machines() || self.to.selects_machines()
+    }
+
+    /// 0 if a message from `from` to `to` matches the rule's forward direction, and 1 if it matches the reverse.
+    pub(super) fn direction(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> Option<usize> {
+        if self.is_between(from, to, servers, cluster) {
+            return Some(0);
+        }
+        (self.both_ways && self.is_between(to, from, servers, cluster)).then_some(1)
+    }
+
+    /// What the rule does to a matching message that reaches it at `now`.
+    pub(super) fn fate(&self, now: Time, message: &Transmission, direction: usize) -> Fate {
+        let mut rng = message.seed.branch(self.fault);
+        let delay = match &self.disturbance {
+            Disturbance::Latency { delay, share } if rng.chance(*share) => delay.draw(&mut rng),
+            Disturbance::Reordering { share, gap } if rng.chance(*share) => *gap,
+            Disturbance::Loss(share) if now < self.ends => {
+                match network::retransmission_delay_in_stream(*share, message.round_trip, message.gap, &mut rng) {
+                    Some(delay) => delay,
+                    None => return Fate::Lost,
+                }
+            }
+            Disturbance::Duplication(share) if message.is_request => {
+                return Fate::Later(SimDuration::ZERO, rng.chance(*share));
+            }
+            Disturbance::Partition if now <= self.ends => return Fate::Again,
+            Disturbance::Bandwidth { link, free } => {
+                let wait = free[direction].since(now);
+                if wait > link.time_for(link.buffer) {
+                    return Fate::Again;
+                }
+                wait + link.time_for(link.message)
+            }
+            Disturbance::Refused if message.needs_handshake => return Fate::Refused(SimDuration::ZERO),
+            _ => SimDuration::ZERO,
+        };
+        Fate::Later(delay, false)
     }
 
     /// Whether the rule affects a message from `from` to `to`, in either of its directions.
     fn covers(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
-        self.is_between(from, to, servers, cluster) || self.both_ways && self.is_between(to, from, servers, cluster)
+        self.direction(from, to, servers, cluster).is_some()
     }
 
     /// Whether this rule applies to a client's calls to a service, before a replica is selected.
@@ -141,6 +192,15 @@ impl Links {
     #[inline]
     pub(crate) fn are_disturbed(&self) -> bool {
         !self.rules.is_empty()
+    }
+
+    pub(super) fn rules(&self) -> &[Rule] {
+        &self.rules
+    }
+
+    /// Whether any rule can affect the messages of a node itself.
+    pub(crate) fn reach_nodes(&self) -> bool {
+        self.rules.iter().any(Rule::is_between_machines)
     }
 
     /// Whether `to` refuses connections from `from`.
@@ -198,6 +258,15 @@ pub(crate) struct Transmission {
     pub(crate) is_request: bool,
     /// Whether the sender must verify the receiver's certificate.
     pub(crate) needs_handshake: bool,
+    /// The time until the next message on the same connection.
+    pub(crate) gap: SimDuration,
+}
+
+impl Transmission {
+    /// A single message on an open connection.
+    pub(crate) fn new(from: Side, to: Side, round_trip: SimDuration, seed: RequestRng) -> Transmission {
+        Transmission { from, to, round_trip, seed, is_request: false, needs_handshake: false, gap: SimDuration::MAX }
+    }
 }
 
 /// The result of applying the network rules to a message.
@@ -289,14 +358,12 @@ impl World {
 
     /// The loss and delay that the network and all rules give to a connection from `from` to `to`.
     pub(crate) fn impairment(&self, from: Side, to: Side) -> Impairment {
-        let mut impairment = Impairment { loss: self.network.loss(), delays: Vec::new() };
+        let mut impairment = Impairment { loss: self.network.loss(), ..Impairment::default() };
         for rule in self.chaos.links.rules.iter().filter(|rule| rule.covers(from, to, &self.servers, &self.cluster)) {
             match &rule.disturbance {
                 Disturbance::Loss(share) => impairment.loss += (1.0 - impairment.loss) * share,
                 Disturbance::Latency { delay, share } => impairment.delays.push((delay.clone(), *share)),
-                Disturbance::Reordering { share, gap } => {
-                    impairment.delays.push((Distribution::Constant(*gap).sampler(&Recordings::default()), *share));
-                }
+                Disturbance::Reordering { share, gap } => impairment.detours.push((*gap, *share)),
                 _ => {}
             }
         }
@@ -305,11 +372,16 @@ impl World {
 
     /// Applies all rules to the request or the response of a call.
     fn fate(&mut self, now: Time, message: &Message) -> Fate {
-        let broker = match self.requests[message.call].origin {
+        let call = &self.requests[message.call];
+        let broker = match call.origin {
+            Origin::Probe(pod, probe) if self.cluster.probes_over_network(pod, probe) => {
+                return self.fate_of_probe(now, message);
+            }
             Origin::Component { component, is_local: false, .. } => self.chaos.hosts.side(component),
             _ => None,
         };
-        let Some(caller) = broker.or_else(|| self.requests.side_of(message.call)) else {
+        let mirror = matches!(call.origin, Origin::Mirror).then_some(Side::Watcher(call.from));
+        let Some(caller) = broker.or(mirror).or_else(|| self.requests.side_of(message.call)) else {
             return Fate::Later(SimDuration::ZERO, false);
         };
         let callee = Side::Replica(message.replica);
@@ -319,8 +391,45 @@ impl World {
         // connected, and a message broker delivers over its consumer's existing connection.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
         let round_trip = self.network.round_trip(message.route);
-        let transmission = Transmission { from, to, round_trip, seed: message.seed, is_request, needs_handshake };
+        let transmission =
+            Transmission { is_request, needs_handshake, ..Transmission::new(from, to, round_trip, message.seed) };
         self.chaos.links.fate(now, &transmission, &self.servers, &self.cluster)
+    }
+
+    /// Applies all rules to the request or the response of a probe. The kubelet opens a new connection for each.
+    fn fate_of_probe(&self, now: Time, message: &Message) -> Fate {
+        let pod = Side::Replica(message.replica);
+        let mut delays = MessageDelays { loss: 0.0, ..self.message_delays(now) };
+        let (from, to, handshake) = match message.response {
+            None => (Side::Kubelet, pod, delays.round_trips(1, Side::Kubelet, pod, message.seed)),
+            Some(_) => (pod, Side::Kubelet, SimDuration::ZERO),
+        };
+        if handshake == SimDuration::MAX {
+            return Fate::Again;
+        }
+
+        delays.now = now + handshake;
+        let delay = delays.one_way(&Transmission::new(from, to, SimDuration::ZERO, message.seed));
+        delay.map_or(Fate::Again, |duration| Fate::Later(handshake + duration, false))
+    }
+
+    /// Adds a network rule for an injection.
+    pub(super) fn disturb_network(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        injection: &Injection,
+        both_ways: bool,
+        disturbance: Disturbance,
+    ) {
+        self.chaos.disturb(injection, both_ways, disturbance);
+        self.network_changed(cx);
+    }
+
+    /// Passes a change of the rules on to everything that keeps connections open.
+    pub(super) fn network_changed(&mut self, cx: &mut Cx<'_, World>) {
+        self.partition_members(cx);
+        self.impair_members(cx);
+        self.update_health_checks(cx);
     }
 }
 
@@ -336,6 +445,25 @@ impl Links {
             })
         };
         self.rules.iter().filter_map(added).sum()
+    }
+
+    /// Whether no cut lies between two ends, and their mean round trip grows by less than `timeout`.
+    pub(crate) fn usually_respond(
+        &self,
+        client: Side,
+        server: Side,
+        timeout: SimDuration,
+        servers: &Servers,
+        cluster: &Cluster,
+    ) -> bool {
+        let mut latency = SimDuration::ZERO;
+        for (from, to) in [(client, server), (server, client)] {
+            if self.are_cut(from, to, servers, cluster) {
+                return false;
+            }
+            latency += self.mean_latency(from, to, servers, cluster);
+        }
+        latency < timeout
     }
 
     /// Whether an operation on a remote component fails with an injected error.
@@ -357,38 +485,21 @@ impl Links {
 
     /// The combined effect of all rules on one transmission.
     pub(crate) fn fate(&mut self, now: Time, message: &Transmission, servers: &Servers, cluster: &Cluster) -> Fate {
-        let Transmission { from, to, round_trip, seed, is_request, needs_handshake } = *message;
         let mut later = SimDuration::ZERO;
         let mut twice = false;
         let mut refused = false;
-        for index in 0..self.rules.len() {
-            let rule = &self.rules[index];
-            let there = rule.is_between(from, to, servers, cluster);
-            if !(there || rule.both_ways && rule.is_between(to, from, servers, cluster)) {
-                continue;
-            }
-            let mut rng = seed.branch(rule.fault);
-            let rule = &mut self.rules[index];
-            match &mut rule.disturbance {
-                Disturbance::Latency { delay, share } if rng.chance(*share) => later += delay.draw(&mut rng),
-                Disturbance::Reordering { share, gap } if rng.chance(*share) => later += *gap,
-                Disturbance::Loss(share) => match network::retransmission_delay(*share, round_trip, &mut rng) {
-                    Some(held_up) => later += held_up,
-                    None => return Fate::Lost,
-                },
-                Disturbance::Duplication(share) if is_request => twice |= rng.chance(*share),
-                Disturbance::Partition => return Fate::Again,
-                Disturbance::Bandwidth { link, free } => {
-                    let free = &mut free[usize::from(!there)];
-                    let at = now + later;
-                    if free.since(at) > link.time_for(link.buffer) {
-                        return Fate::Again;
-                    }
-                    *free = at.max(*free) + link.time_for(link.message);
-                    later = free.since(now);
+        for rule in &mut self.rules {
+            let Some(direction) = rule.direction(message.from, message.to, servers, cluster) else { continue };
+            match rule.fate(now + later, message, direction) {
+                Fate::Later(delay, is_duplicated) => {
+                    later += delay;
+                    twice |= is_duplicated;
                 }
-                Disturbance::Refused => refused = needs_handshake,
-                _ => {}
+                Fate::Refused(_) => refused = true,
+                dropped => return dropped,
+            }
+            if let Disturbance::Bandwidth { free, .. } = &mut rule.disturbance {
+                free[direction] = now + later;
             }
         }
         if refused { Fate::Refused(later) } else { Fate::Later(later, twice) }
@@ -396,7 +507,7 @@ impl Links {
 }
 
 impl Chaos {
-    /// Adds a network rule for an injection.
+    /// Adds a rule that only affects new calls. Others need [`World::disturb_network`].
     pub(super) fn disturb(&mut self, injection: &Injection, both_ways: bool, disturbance: Disturbance) {
         self.links.rules.push(Rule {
             injection: Some(injection.id()),
@@ -405,6 +516,7 @@ impl Chaos {
             to: injection.target().clone(),
             drawn: injection.drawn(),
             both_ways,
+            ends: injection.ends,
             disturbance,
         });
     }
@@ -418,6 +530,7 @@ impl Chaos {
             to: Target::default(),
             drawn: None,
             both_ways: false,
+            ends: Time::MAX,
             disturbance: Disturbance::DnsOutage { since, cache },
         });
     }

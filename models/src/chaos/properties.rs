@@ -1,5 +1,7 @@
 //! What validation and analysis know about a type of fault or operator action.
 
+use sim_core::SimDuration;
+
 use crate::requests::attribution::Kind;
 
 /// The properties of a fault or operator action, which its [`Settings`](super::Settings) state.
@@ -19,6 +21,10 @@ pub struct Properties {
     pub fails_responses: bool,
     /// Whether the target can be one container of a pod.
     pub affects_containers: bool,
+    /// Whether `new_pods` can extend the fault to the pods that start later.
+    pub extends_to_new_pods: bool,
+    /// Set if the fault is instantaneous for pods, but `lasts` is the time that another target needs to restart.
+    pub default_restart: Option<SimDuration>,
     /// Whether it evicts pods, subject to their disruption budgets.
     pub evicts_pods: bool,
     /// Whether the target stays connected to its clients while it fails or is slow.
@@ -43,6 +49,8 @@ impl Properties {
             reaches: ReplicationReach::Nothing,
             fails_responses: false,
             affects_containers: false,
+            extends_to_new_pods: false,
+            default_restart: None,
             evicts_pods: false,
             keeps_connections_open: false,
             is_silent: false,
@@ -93,6 +101,8 @@ pub enum Impact {
 pub enum Prerequisite {
     /// The target uses CPU.
     Work,
+    /// The target uses CPU, or shares it, or something reads its usage.
+    Cpu,
     /// The target has `Sleep` steps.
     Sleep,
     /// Something depends on the clock of the target.
@@ -130,8 +140,8 @@ pub enum NodeLoss {
 pub enum ReplicationReach {
     /// Neither the messages of a Raft group nor those between the replicas of a database.
     Nothing,
-    /// Only the messages of a Raft group.
-    Raft,
+    /// All but the heartbeats with which the replicas of a database decide on a failover.
+    Data,
     /// All replication traffic that the real fault would affect.
     Everything,
 }

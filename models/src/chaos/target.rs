@@ -48,6 +48,12 @@ pub(crate) enum Side {
     Replica(ReplicaId),
     /// An observer at this location that is neither a pod nor a Raft member, such as a monitoring system.
     Watcher(Place),
+    /// The kubelet, when it probes a pod on its own node.
+    Kubelet,
+    /// A node itself, such as its kubelet or its metrics exporter.
+    Node(NodeId),
+    /// A machine at this location that is not a node, such as an API server.
+    Machine(Place),
     Member(ConsensusGroupId, MemberId, Place),
     /// A remote component. It has no zone if it is replicated across several.
     Component(ComponentId, RegionId, Option<ZoneId>),
@@ -75,6 +81,17 @@ impl Target {
     /// Whether the target selects pods by service, replica set or ordinal.
     pub(crate) fn selects_pods(&self) -> bool {
         self.service.is_some() || self.replica_sets.is_some() || self.pod.is_some()
+    }
+
+    /// Whether the target selects whole machines, by their region, zone, pool or number.
+    pub(crate) fn selects_machines(&self) -> bool {
+        let is_located = self.region.is_some() || self.zone.is_some() || self.pool.is_some() || self.node.is_some();
+        is_located && !self.selects_processes()
+    }
+
+    /// Whether the target selects only some of what runs on a machine.
+    fn selects_processes(&self) -> bool {
+        self.selects_pods() || self.is_drawn() || self.component.is_some() || self.workload.is_some()
     }
 
     /// Whether the target has a condition that no workload client can match.
@@ -137,7 +154,11 @@ impl Target {
                 let wanted = self.workload.is_none_or(|wanted| wanted == workload);
                 return wanted && !self.excludes_clients() && self.region.is_none_or(|wanted| wanted == region);
             }
-            Side::Watcher(place) => return drawn.is_none() && self.is_place() && self.holds(place.region, place.zone),
+            Side::Watcher(place) | Side::Machine(place) => {
+                return self.is_place() && self.workload.is_none() && self.holds(place.region, place.zone);
+            }
+            Side::Kubelet => return *self == Target::default(),
+            Side::Node(id) => return !self.selects_processes() && cluster.matches_node(self, id),
             Side::Member(of, id, place) => return self.has_member(drawn, (of, id), place),
             Side::Component(id, region, zone) => return self.has_component(id, region, zone),
             Side::Replica(id) => &servers[id],

@@ -22,7 +22,7 @@ const FAILURES_MAX: usize = 100_000;
 #[non_exhaustive]
 pub struct Victims {
     /// The pods that were hit, or that ran on a node that was hit, by replica set and serial number. A network fault
-    /// has none, because it does not affect processes or probes.
+    /// has them only if it reaches their probes.
     pub pods: BTreeSet<(ReplicaSetId, u32)>,
     /// The nodes that were hit.
     pub nodes: Vec<NodeId>,
@@ -70,9 +70,11 @@ impl World {
         let mut victims =
             Victims { nodes: injection.nodes().to_vec(), members: injection.members.clone(), ..Victims::default() };
         let on_nodes = injection.nodes().iter().flat_map(|node| &self.cluster[*node].pods);
+        let reaches_probes =
+            hits == Hits::Messages && injection.from == Target::default() && !injection.target().selects_machines();
         for pod in injection.pods().iter().chain(on_nodes).map(|pod| &self.cluster[*pod]) {
             victims.services.insert(self.cluster.replica_sets()[pod.replica_set].service);
-            if !matches!(hits, Hits::Messages | Hits::Calls) {
+            if reaches_probes || !matches!(hits, Hits::Messages | Hits::Calls) {
                 victims.pods.insert((pod.replica_set, pod.serial));
             }
         }

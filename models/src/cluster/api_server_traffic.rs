@@ -28,7 +28,7 @@ use crate::world::{Event, Fact, World};
 /// The interval at which the load on the API servers is recomputed.
 const LOAD_INTERVAL: SimDuration = SimDuration::from_secs(1);
 /// The API timeout of kubelets (`nodeStatusUpdateFrequency`) and of controllers (`--leader-elect-renew-deadline`).
-const LEASE_TIMEOUT: SimDuration = SimDuration::from_secs(10);
+pub(super) const LEASE_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 /// The timeout of a DNS lookup (`resolv.conf`).
 const DNS_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 /// The API requests needed to start a pod: creating it, binding it, fetching its secrets and reporting its status.
@@ -204,7 +204,7 @@ impl Cluster {
 
     /// Returns the time of a node's last lease renewal that reached the API.
     pub(super) fn renewed(&self, now: Time, node: &Node) -> Time {
-        let renewed = node.heartbeat(now);
+        let renewed = node.cut_off_since.unwrap_or_else(|| node.heartbeat(now));
         match &self.api {
             Some(Api { lease_outage: (from, until), .. }) if *from <= renewed && renewed < *until => {
                 node.heartbeat(*from).min(*from)

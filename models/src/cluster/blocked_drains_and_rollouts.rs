@@ -95,7 +95,8 @@ impl Cluster {
         let pods = self.pods.ids().map(|id| (id, &self.pods[id]));
         // Also report a terminating StatefulSet pod on a dead node, because it blocks its own replacement.
         let is_stuck = |pod: &PodRecord| {
-            pod.node.is_some_and(|node| !self.nodes[node].alive) && self.stateful_set(pod.replica_set).is_some()
+            pod.node.is_some_and(|node| !self.nodes[node].is_in_contact())
+                && self.stateful_set(pod.replica_set).is_some()
         };
         let unready = pods.filter(move |(_, pod)| !pod.ready && (pod.is_active() || is_stuck(pod)));
         let refused = self.replica_sets.entries().filter(|(_, set)| set.refused.pods > 0);

@@ -260,7 +260,7 @@ impl Containers {
         Containers(std::iter::once(record(ContainerKind::Sidecar, None)).chain(others).collect())
     }
 
-    pub(super) fn ids(&self) -> Range<u8> {
+    pub(crate) fn ids(&self) -> Range<u8> {
         0..self.0.len() as u8
     }
 

@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     /// Whether a node matches the target's location, pool and node.
-    fn matches_node(&self, target: &Target, id: NodeId) -> bool {
+    pub(crate) fn matches_node(&self, target: &Target, id: NodeId) -> bool {
         let node = &self.nodes[id];
         !node.removed
             && target.holds(node.place.region, node.place.zone)

@@ -28,10 +28,12 @@ mod drain;
 mod fault_targets;
 mod gauges;
 mod gitops;
+mod health_checks;
 mod initial_state;
 mod memory_pressure;
 mod metric_sources;
 mod node;
+mod node_leases;
 mod per_region_clusters;
 mod pod;
 mod pod_lifecycle;
@@ -165,6 +167,10 @@ pub(crate) struct Cluster {
     settings: ClusterSettings,
     /// The services that override the cluster's endpoint lag.
     endpoint_lags: BTreeMap<ServiceId, Sampler>,
+    health_checks: health_checks::HealthChecks,
+    exec_probes: probing::ExecProbes,
+    /// Seeds the network's draws for the messages of nodes and proxies.
+    message_seed: u64,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
     /// The replica sets of each service.
     service_sets: BTreeMap<ServiceId, Vec<ReplicaSetId>>,
@@ -286,6 +292,9 @@ impl Cluster {
         let provider = settings.provider.as_ref().map(Provider::new);
         Cluster {
             endpoint_lags: BTreeMap::new(),
+            health_checks: Default::default(),
+            exec_probes: Default::default(),
+            message_seed: sim_core::Draw::next_u64(&mut seed.stream("messages")),
             lifecycles: vec![Lifecycle::new(settings.lifecycle.clone())],
             api: settings.api.as_ref().map(|api| Api::new(api, seed)),
             decisions: Decisions::shared(&settings.control_plane, seed),

@@ -31,9 +31,11 @@ pub(crate) struct Node {
     /// The name that the scenario gives the node, if any.
     pub(crate) name: Option<Arc<str>>,
     pub(crate) created: Time,
-    /// Whether the machine is running and reachable. `changed` is when that last changed.
+    /// Whether the machine is running. `changed` is when that last changed.
     pub(crate) alive: bool,
     pub(crate) changed: Time,
+    /// The latest renewal of the node's lease, while the network keeps further ones from the control plane.
+    pub(super) cut_off_since: Option<Time>,
     /// Whether the control plane considers the node ready.
     pub(crate) ready: bool,
     /// Whether the node is cordoned, so that no new pods are scheduled on it.
@@ -74,6 +76,11 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) fn new(now: Time, place: Place) -> Node {
         Node { place, created: now, alive: true, changed: now, ready: true, ..Node::default() }
+    }
+
+    /// Whether the node's kubelet runs and reaches the control plane.
+    pub(super) fn is_in_contact(&self) -> bool {
+        self.alive && self.cut_off_since.is_none()
     }
 
     /// When this node's kubelet last renewed its lease.
@@ -199,9 +206,10 @@ impl World {
     pub(crate) fn force_delete(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let is_alive = self.cluster.pods[pod].node.map(|node| self.cluster.nodes[node].alive);
         if is_alive == Some(true) {
-            return self.evict_at_once(cx, pod, Cause::Killed);
+            self.evict_at_once(cx, pod, Cause::Killed);
+        } else {
+            self.delete_pod(cx, pod, Some(if is_alive.is_some() { Cause::NodeLost } else { Cause::Killed }));
         }
-        self.delete_pod(cx, pod, Some(if is_alive.is_some() { Cause::NodeLost } else { Cause::Killed }));
         if self.cluster.pod(pod).is_some() {
             self.remove_pod(cx, pod);
         }
@@ -232,6 +240,7 @@ impl World {
     /// Runs the node lifecycle controller, which checks the leases of all nodes.
     pub(crate) fn monitor_nodes(&mut self, cx: &mut Cx<'_, World>) {
         let again = self.cluster.settings.lifecycle.monitor_period;
+        self.renew_leases(cx);
         if self.cluster.are_controllers_cut_off() {
             cx.after(again, Event::MonitorNodes);
             return;

@@ -158,8 +158,9 @@ impl World {
         owner.identities += 1;
         let upstream = self.emptiest_upstream(service, subset, settings.place);
         if let Some(id) = self.take_vacant(service, upstream, settings.place) {
+            let cpu_time = self.servers.cpu_time(now, id);
             let (replica, owner) = self.servers.with_service(id);
-            replica.renew(now, &owner.settings, settings);
+            replica.renew(cpu_time, &owner.settings, settings);
             let backend = replica.backend;
             self.servers.pool_of(id).replace(backend, weight, identity);
             return id;
@@ -275,10 +276,12 @@ impl World {
 
     fn run_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         let now = cx.now;
+        self.cluster.pods[pod].containers[container].start(now);
+        self.update_stressor(cx, pod, container);
+
         let record = &mut self.cluster.pods[pod];
         record.started.get_or_insert(now);
         let own = &mut record.containers[container];
-        own.start(now);
         if let Some(sidecar) = &own.sidecar {
             let is_probed = sidecar.template().probes.iter().any(|(kind, _)| *kind == ProbeKind::Startup);
             if own.kind() == ContainerKind::NativeSidecar && !is_probed {
@@ -288,7 +291,7 @@ impl World {
         }
         record.phase = Phase::Running;
         if let Some(replica) = record.replica {
-            let worked = u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX);
+            let worked = u64::try_from(self.servers.cpu_time(now, replica)).unwrap_or(u64::MAX);
             cx.emit(Fact::Booted { replica, worked });
             self.requests.meter.iter_mut().for_each(|meter| meter.restart(replica));
         }

@@ -3,15 +3,18 @@
 //! A probe goes from the pod's node directly to the replica. It queues and occupies a worker like any other request,
 //! and fails on timeout, so an overloaded but otherwise healthy replica fails its probes.
 //!
+//! A fault on the pod's network interface also affects its probes, except those that run a command in the container.
+//!
 //! The probes of a sidecar check that its process listens. A pod is ready when all its containers are.
 //!
 //! Pods that start together are probed at the same instants for their whole lifetime. Pods that exist when the run
 //! begins get a random offset instead, as if they had started at different times. The offset also matches a restarted
 //! kubelet, which delays each probe by a random fraction of its period (worker.go, `run`).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gameday_algorithms::ids::{PodId, SiteId};
+use gameday_algorithms::ids::{PodId, ServiceId, SiteId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::pod::container::{ContainerKind, ContainerTemplate};
 use gameday_algorithms::pod::probe::{
@@ -20,13 +23,14 @@ use gameday_algorithms::pod::probe::{
 use gameday_algorithms::pod::{ContainerId, RestartPolicy};
 use gameday_algorithms::self_healing::Cause;
 use sim_core::sim::Cx;
-use sim_core::{Draw, EventHandle};
+use sim_core::{Draw, EventHandle, SimDuration, Time};
 
 use super::Cluster;
 use super::containers::{Container, MAIN};
 use super::pod::PodRecord;
+use crate::chaos::{MessageDelays, Side};
 use crate::requests::call::{CallRecord, Origin};
-use crate::world::{Event, Fact, World};
+use crate::world::{Event, Fact, Subsystem, World};
 
 /// Selects the random substream for the offsets of a pod's first probes, so that drawing them does not affect the pod's
 /// other random values.
@@ -52,6 +56,9 @@ pub enum ProbeCheck {
     Request(SiteId),
 }
 
+/// The probes of main containers that run a command, and so do not use the network.
+pub(super) type ExecProbes = BTreeSet<(ServiceId, ProbeKind)>;
+
 /// A probe of one pod.
 #[derive(Clone, Debug)]
 pub(crate) struct Probing {
@@ -59,6 +66,8 @@ pub(crate) struct Probing {
     prober: Prober,
     check: ProbeCheck,
     timer: Option<EventHandle>,
+    /// The end and the outcome of a TCP handshake that the network delays.
+    handshake: Option<(Time, ProbeOutcome)>,
 }
 
 impl Probing {
@@ -69,6 +78,7 @@ impl Probing {
             prober: Prober::new(kind, settings.clone()),
             check,
             timer: None,
+            handshake: None,
         };
         let mut all: Vec<Probing> =
             main.iter().map(|probe| new(MAIN, probe.kind, &probe.settings, probe.check)).collect();
@@ -137,13 +147,50 @@ impl World {
         let period = probing.prober.settings().period;
         probing.timer = (tick != Tick::Stop).then(|| cx.after(period, Event::Probe { pod, probe }));
         match (tick, check) {
-            (Tick::Probe, ProbeCheck::Listening) => {
-                let listens = self.cluster.pods[pod].containers[container].listens();
-                let outcome = if listens { ProbeOutcome::Success } else { ProbeOutcome::Failure };
-                self.probe_ended(cx, pod, probe, outcome);
-            }
+            (Tick::Probe, ProbeCheck::Listening) => self.connect_probe(cx, pod, probe),
             (Tick::Probe, ProbeCheck::Request(site)) => self.send_probe(cx, pod, probe, site),
             (Tick::Skip(_) | Tick::Stop, _) => self.update_readiness(cx, pod),
+        }
+    }
+
+    /// Makes a probe of a service's main containers run inside them, out of the reach of network faults.
+    #[doc(hidden)]
+    pub fn set_exec_probe(&mut self, service: ServiceId, kind: ProbeKind) {
+        self.cluster.exec_probes.insert((service, kind));
+    }
+
+    /// Runs a probe that checks whether its container listens.
+    fn connect_probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) {
+        let record = &self.cluster.pods[pod];
+        let probing = &record.probes[usize::from(probe)];
+        let timeout = probing.prober.settings().timeout;
+
+        let mut delay = SimDuration::ZERO;
+        let delays = MessageDelays { loss: 0.0, ..self.message_delays(cx.now) };
+        if let Some(replica) = record.replica.filter(|_| delays.exist() && self.cluster.probes_over_network(pod, probe))
+        {
+            let rng = record.rng.branch(cx.now.as_nanos()).branch(probe.into());
+            delay = delays.round_trips(1, Side::Kubelet, Side::Replica(replica), rng);
+        }
+
+        let is_connected = delay < timeout && record.containers[probing.container].listens();
+        let outcome = if is_connected { ProbeOutcome::Success } else { ProbeOutcome::Failure };
+        if delay == SimDuration::ZERO {
+            return self.probe_ended(cx, pod, probe, outcome);
+        }
+
+        let end = cx.now + delay.min(timeout);
+        self.cluster.pods[pod].probes[usize::from(probe)].handshake = Some((end, outcome));
+        cx.at(end, Subsystem::Probe.timer(pod.word()));
+    }
+
+    /// Ends a probe of a pod whose handshake is over. Each handshake has a timer of its own.
+    pub(crate) fn finish_handshake(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        let Some(record) = self.cluster.pods.get_mut(pod) else { return };
+        for (probe, probing) in (0..).zip(&mut record.probes) {
+            if let Some((_, outcome)) = probing.handshake.take_if(|(end, _)| *end <= cx.now) {
+                return self.probe_ended(cx, pod, probe, outcome);
+            }
         }
     }
 
@@ -203,11 +250,11 @@ impl World {
 
     /// Updates the readiness of a pod from its containers and its node.
     ///
-    /// A dead node reports nothing, so its pods keep their status until the node is marked NotReady.
+    /// A dead or cut-off node reports nothing, so its pods keep their status until the node is marked NotReady.
     pub(crate) fn update_readiness(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let node = record.node.map(|node| &self.cluster.nodes[node]);
-        if node.is_some_and(|node| !node.alive && node.ready) {
+        if node.is_some_and(|node| !node.is_in_contact() && node.ready) {
             return;
         }
         let ready = node.is_some_and(|node| node.ready)
@@ -218,6 +265,15 @@ impl World {
 }
 
 impl Cluster {
+    /// Whether a probe of a pod that still exists passes its network interface.
+    pub(crate) fn probes_over_network(&self, pod: PodId, probe: u8) -> bool {
+        self.pod(pod).is_some_and(|record| {
+            let probing = &record.probes[usize::from(probe)];
+            let service = self.replica_sets[record.replica_set].service;
+            probing.container != MAIN || !self.exec_probes.contains(&(service, probing.prober.kind()))
+        })
+    }
+
     pub(crate) fn stop_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         for probing in &mut self.pods[pod].probes {
             if let Some(timer) = probing.timer.take() {

@@ -86,8 +86,7 @@ impl World {
     pub(crate) fn set_reachability(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, now: Reachability) {
         let before = std::mem::replace(&mut self.servers[replica].reachability, now);
         self.cluster.stops += u64::from(now != before && now != Reachability::Listening);
-        let backend = self.servers[replica].backend;
-        self.servers.pool_of(replica).set_reached(backend, now);
+        self.show_reachability(replica);
         if now == Reachability::Listening && cx.now > Time::ZERO {
             self.connections(cx).process_started(replica);
         }
@@ -162,12 +161,14 @@ impl World {
 
     /// A replica's EndpointSlice conditions, or `None` if it is not an endpoint.
     fn conditions(&self, id: ReplicaId) -> Option<Conditions> {
-        let record = &self.cluster.pods[self.servers[id].pod?];
+        let pod = self.servers[id].pod?;
+        let record = &self.cluster.pods[pod];
         let (ready, terminating) = match self.servers.checks_of(id) {
             None if record.deleting.is_some() && self.servers[self.servers[id].service].settings.holds_requests() => {
                 (false, true)
             }
             None => (record.ready, record.deleting.is_some()),
+            Some(_) if self.cluster.health_checks.is_down(pod) => (false, false),
             Some(_) => (self.servers[id].reachability == Reachability::Listening, false),
         };
         let endpoint = EndpointPod { phase: record.phase, has_address: true, ready, terminating };

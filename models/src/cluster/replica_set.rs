@@ -320,7 +320,12 @@ impl World {
     /// in which the pod could run and reach its volume is down.
     pub(super) fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
         let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
-        let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));
+        let far = replica_set
+            .template
+            .zones
+            .iter()
+            .flatten()
+            .filter(|zone| !self.cluster.reaches_volume(pod, **zone) || self.is_zone_cut_off(cx.now, **zone));
         let excluded: Vec<ZoneId> = far.map(|(_, zone)| zone).chain(&self.cluster.lost_zones).copied().collect();
         let (region, zone) = replica_set.emptiest(&excluded);
         if excluded.contains(&zone) {

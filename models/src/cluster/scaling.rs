@@ -140,15 +140,16 @@ impl World {
         for container in self.cluster.pods[pod].containers.ids() {
             let record = &self.cluster.pods[pod];
             let own = &record.containers[container];
-            let scrape = record.replica.filter(|_| own.runs()).map(|replica| {
-                let replica = &self.servers[replica];
-                let cpu = match &own.sidecar {
-                    Some(sidecar) => (sidecar.cpu_usage(now, &self.servers).used * 1e9) as u128,
-                    None => replica.working.integral(now),
-                };
-                let memory = self.container_memory(pod, container, now);
-                Scrape { at: now, cpu, memory, requests: replica.taken, in_flight: replica.held() }
-            });
+            let scrape =
+                record.replica.filter(|_| own.runs() && !self.cluster.is_on_cut_off_node(pod)).map(|replica| {
+                    let replica = &self.servers[replica];
+                    let cpu = match &own.sidecar {
+                        Some(sidecar) => (sidecar.cpu_usage(now, &self.servers).used * 1e9) as u128,
+                        None => replica.cpu_time(now, &self.servers.cpus),
+                    };
+                    let memory = self.container_memory(pod, container, now);
+                    Scrape { at: now, cpu, memory, requests: replica.taken, in_flight: replica.held() }
+                });
             let started = own.started();
             let metrics = &mut self.cluster.pods[pod].containers[container].metrics;
             match scrape {

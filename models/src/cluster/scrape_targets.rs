@@ -4,8 +4,7 @@
 //! full or too slow. Monitoring then reports the pod as down, whatever its actual state. The result is computed from
 //! the current state without sending a request, so that observation does not change the simulation.
 //!
-//! Source: Prometheus, which scrapes every pod that has an address, with a timeout of 10 s. Not modelled: slow or lossy
-//! links, which rarely fail a scrape.
+//! Source: Prometheus, which scrapes every pod that has an address, with a timeout of 10 s.
 
 use gameday_algorithms::ids::{PodId, ReplicaId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::{Place, Reachability};
@@ -49,7 +48,7 @@ impl World {
                 serial: record.serial,
                 replica,
                 answers: self.answers_scrape(now, from, pod, replica),
-                worked: u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX),
+                worked: u64::try_from(self.servers.cpu_time(now, replica)).unwrap_or(u64::MAX),
             })
         })
     }
@@ -76,7 +75,7 @@ impl World {
         let object = |pod: PodId| {
             let record = &self.cluster.pods[pod];
             let main = |replica: ReplicaId| CpuUsage {
-                used: self.servers[replica].working.integral(now) as f64 / 1e9,
+                used: self.servers.cpu_time(now, replica) as f64 / 1e9,
                 ..self.cpu_usage(replica).unwrap_or_default()
             };
             self.cluster.pod_object(pod, &|container| {
@@ -99,8 +98,9 @@ impl World {
     /// Returns the status of each node, for monitoring that runs at `from`.
     pub fn node_objects(&self, from: Place) -> Vec<NodeObject> {
         let links = self.chaos.links();
-        let is_cut = |from, to| links.are_cut(Side::Watcher(from), Side::Watcher(to), &self.servers, &self.cluster);
-        self.cluster.node_objects(&|place| !(is_cut(from, place) || is_cut(place, from)))
+        self.cluster.node_objects(&|place| {
+            links.usually_respond(Side::Watcher(from), Side::Node(place.node), TIMEOUT, &self.servers, &self.cluster)
+        })
     }
 
     /// Makes `meter` count every request, and disables the request fast path, which would bypass it. Call this before
@@ -133,14 +133,11 @@ impl World {
             }
             None => replica.has_free_worker() || replica.room() > 0,
         };
-        let links = self.chaos.links();
-        let watcher = Side::Watcher(from);
-        let target = Side::Replica(id);
-        let is_cut = |from, to| links.are_cut(from, to, &self.servers, &self.cluster);
+        let rng = self.cluster.pods[pod].rng.branch(now.as_nanos());
         replica.pod == Some(pod)
             && replica.reachability == Reachability::Listening
             && !replica.is_paused()
             && in_time()
-            && !(links.are_disturbed() && (is_cut(watcher, target) || is_cut(target, watcher)))
+            && self.message_delays(now).round_trips(1, Side::Watcher(from), Side::Replica(id), rng) < TIMEOUT
     }
 }

@@ -11,13 +11,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use gameday_algorithms::ids::{InjectionId, ReplicaId, TaskId};
+use gameday_algorithms::ids::{InjectionId, PodId, ReplicaId, TaskId};
 use gameday_algorithms::place::NodeId;
 use gameday_algorithms::pod::container::ContainerTemplate;
 use sim_core::sim::Cx;
 use sim_core::{Bytes, Cores, Draw, RequestRng, SimDuration, Time};
 
+use super::Cluster;
 use crate::cpu::{CgroupId, CgroupSpec, CpuUsage, Job, SidecarJob};
+use crate::service::stressor::{Stressed, Stressor};
 use crate::service::{Effect, Servers};
 use crate::world::World;
 
@@ -44,12 +46,32 @@ pub(crate) struct Sidecar {
     effects: Vec<(InjectionId, Effect)>,
     /// The container's cumulative CPU statistics at the latest sample.
     sampled: CpuUsage,
+    pub(crate) stressor: Option<Box<Stressor>>,
+}
+
+impl Cluster {
+    /// The process of a pod's container. `None` for the main container.
+    pub(crate) fn sidecar_mut(&mut self, pod: PodId, container: u8) -> Option<&mut Sidecar> {
+        self.pods[pod].containers[container].sidecar.as_deref_mut()
+    }
 }
 
 impl Sidecar {
     pub(super) fn new(template: Arc<ContainerTemplate>, index: u8, rng: RequestRng) -> Sidecar {
         let (cgroup, background, serving, queue, forwarded, effects, sampled) = Default::default();
-        Sidecar { template, index, rng, cgroup, background, serving, queue, forwarded, effects, sampled }
+        Sidecar {
+            template,
+            index,
+            rng,
+            cgroup,
+            background,
+            serving,
+            queue,
+            forwarded,
+            effects,
+            sampled,
+            stressor: None,
+        }
     }
 
     pub(super) fn template(&self) -> &ContainerTemplate {
@@ -233,8 +255,25 @@ impl Sidecar {
 
     /// This container's cumulative CPU statistics since the pod was bound to its node.
     pub(super) fn cpu_usage(&self, now: Time, servers: &Servers) -> CpuUsage {
-        let groups = [self.cgroup, self.background].into_iter().flatten();
-        groups.fold(CpuUsage::default(), |sum, cgroup| sum.plus(servers.cpus.usage_at(now, cgroup)))
+        let [mut work, background] = [self.cgroup, self.background]
+            .map(|cgroup| cgroup.map(|cgroup| servers.cpus.usage_at(now, cgroup)).unwrap_or_default());
+        if let Some(stressor) = &self.stressor {
+            work.used = stressor.cpu_time(now, &servers.cpus, (work.used * 1e9) as u128) as f64 / 1e9;
+        }
+        work.plus(background)
+    }
+
+    /// Describes this container to its stressor. `main` is the control group of the pod's main container.
+    pub(crate) fn as_stressed(&self, now: Time, servers: &Servers, main: CgroupSpec) -> Stressed {
+        let left =
+            self.effects.iter().map(|(_, effect)| if let Effect::Cpu(share) = effect { 1.0 - share } else { 1.0 });
+        let request = self.template.cpu.unwrap_or_default();
+        Stressed {
+            share: 1.0 - left.product::<f64>(),
+            spec: CgroupSpec { request, limit: self.template.cpu_limit, cores: Some(self.threads()), ..main },
+            stretches_work: true,
+            busy: self.cgroup.map_or(0, |cgroup| (servers.cpus.usage_at(now, cgroup).used * 1e9) as u128),
+        }
     }
 
     /// Returns this container's CPU statistics since it was last sampled, and starts a new interval.

@@ -87,7 +87,7 @@ impl World {
         let due = Vec::from_iter(pods.filter_map(|pod| Some((*pod, cluster.eviction_time(*pod, id)?))));
         let now = cx.now;
         for &(pod, _) in due.iter().filter(|(_, at)| *at <= now) {
-            let cause = if self.cluster[id].alive { Cause::Drained } else { Cause::NodeLost };
+            let cause = if self.cluster[id].is_in_contact() { Cause::Drained } else { Cause::NodeLost };
             self.mark_for_deletion(cx, pod, Some(cause));
         }
         let timer = &mut self.cluster.nodes[id].eviction_due;

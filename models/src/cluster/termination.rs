@@ -72,6 +72,8 @@ impl World {
         }
         if self.cluster.pods[pod].containers.any_runs() {
             self.stop_pod(cx, pod);
+        } else if self.cluster.is_on_cut_off_node(pod) {
+            self.end_containers(cx, pod, Some(Outcome::Reset));
         } else if node.is_none_or(|node| self.cluster.nodes[node].alive) {
             self.remove_pod(cx, pod);
         }
@@ -222,7 +224,7 @@ impl World {
         self.end_process(cx, pod, container, Some(Outcome::Reset));
         let record = &self.cluster.pods[pod];
         let is_deleted = record.deleting.is_some();
-        if is_deleted && !record.containers.any_runs() {
+        if is_deleted && !record.containers.any_runs() && !self.cluster.is_on_cut_off_node(pod) {
             return self.remove_pod(cx, pod);
         }
         self.set_ready(cx, pod, false);
@@ -243,10 +245,12 @@ impl World {
 
     /// Ends the process of a container, and fails the requests that depend on that process.
     fn end_process(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, outcome: Option<Outcome>) {
+        let ran = self.cluster.pods[pod].containers[container].exit(cx);
+        self.update_stressor(cx, pod, container);
+
         let record = &mut self.cluster.pods[pod];
         let (set, service) = (record.replica_set, self.cluster.replica_sets[record.replica_set].service);
         let containers = &mut record.containers;
-        let ran = containers[container].exit(cx);
         if ran && container == MAIN {
             self.servers[service].levels.running.fall(cx.now);
         }

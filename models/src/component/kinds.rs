@@ -3,7 +3,8 @@
 use gameday_algorithms::open_strategies;
 
 use super::pool::client_side::Pool;
-use super::{Batcher, Cache, Database, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Queue, Settings, Store, Stream};
+use super::raft_key_value_store::Store;
+use super::{Batcher, Cache, Database, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Queue, Settings, Stream};
 
 open_strategies! {
     /// A stateful component that requests use, such as a cache, queue, connection pool or database.

@@ -19,7 +19,7 @@ use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 pub(crate) use self::remote_network::Transits;
 use super::{AccessContext, Admission, ComponentModel, Effect, Guest, Host, ProcessEvent, SideEffect};
-use crate::chaos::{Hosts, Links, Side};
+use crate::chaos::{Fate, Hosts, Links, MessageDelays, Side, Transmission};
 use crate::cluster::Cluster;
 use crate::consensus::ConsensusGroup;
 use crate::requests::Requests;
@@ -303,12 +303,46 @@ impl<'q> Env<'_, 'q> {
         self.network.round_trip(self.network.route(from, to)) / 2
     }
 
-    /// The mean time between two places, plus a sample of the retransmissions that `network.loss` causes.
-    pub(super) fn travel_with_loss(&self, from: Place, to: Place, rng: &mut RequestRng) -> SimDuration {
-        let route = self.network.route(from, to);
-        let round_trip = self.network.round_trip(route);
-        let resending = gameday_algorithms::network::retransmission_delay(self.network.loss(), round_trip, rng);
-        round_trip / 2 + resending.unwrap_or_else(|| self.network.transport_timeout(route))
+    /// What faults and `network.loss` currently add to messages.
+    pub(super) fn message_delays(&self) -> MessageDelays<'_> {
+        let Env { links, servers, cluster, .. } = self;
+        MessageDelays { now: self.now, loss: self.network.loss(), links, servers, cluster }
+    }
+
+    /// Applies faults and `network.loss` to a request or a response, which also takes bandwidth.
+    pub(super) fn fate(&mut self, message: &Transmission) -> Fate {
+        let Transmission { round_trip, mut seed, .. } = *message;
+        let resending = gameday_algorithms::network::retransmission_delay(self.network.loss(), round_trip, &mut seed);
+        match (self.links.fate(self.now, message, self.servers, self.cluster), resending) {
+            (Fate::Later(delay, twice), Some(resending)) => Fate::Later(delay + resending, twice),
+            (Fate::Later(..), None) => Fate::Lost,
+            (fate, _) => fate,
+        }
+    }
+
+    /// Draws what `delays` add to a message from one replica to another, and to its acknowledgement. `gap` is the time
+    /// between the messages of their connection.
+    pub(super) fn added_delays(
+        &self,
+        delays: MessageDelays<'_>,
+        (from, to): (ReplicaId, ReplicaId),
+        gap: SimDuration,
+        rng: RequestRng,
+    ) -> [SimDuration; 2] {
+        if !delays.exist() || from == to {
+            return [SimDuration::ZERO; 2];
+        }
+
+        let route = self.network.route(self.place(from), self.place(to));
+        [(from, to, 0), (to, from, 1)].map(|(from, to, branch)| {
+            let message = Transmission::new(
+                Side::Replica(from),
+                Side::Replica(to),
+                self.network.round_trip(route),
+                rng.branch(branch),
+            );
+            delays.one_way(&Transmission { gap, ..message }).unwrap_or_else(|| self.network.transport_timeout(route))
+        })
     }
 
     /// Samples the network delay of one message between two places. Returns `None` if the message is lost.
@@ -326,7 +360,7 @@ impl<'q> Env<'_, 'q> {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
         let contention = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
-        contention / replica.settings.speed
+        contention / replica.settings.speed * replica.disk_slowness()
     }
 
     /// Returns the speeds of a replica's CPU and GPUs, as multiples of their normal speeds.
@@ -347,7 +381,12 @@ impl<'q> Env<'_, 'q> {
 
     /// Whether a replica and a member of this component's consensus group can reach each other.
     pub(super) fn reaches(&self, replica: ReplicaId, member: MemberId, place: Place) -> bool {
-        !self.are_partitioned(Side::Replica(replica), Side::Member(ConsensusGroupId::Component(self.id), member, place))
+        !self.are_partitioned(Side::Replica(replica), self.member_side(member, place))
+    }
+
+    /// A member of this component's consensus group, as one end of a message.
+    pub(super) fn member_side(&self, member: MemberId, place: Place) -> Side {
+        Side::Member(ConsensusGroupId::Component(self.id), member, place)
     }
 
     /// Schedules a wake-up with `number` for the next event in this component's consensus group. Returns true if a
@@ -521,7 +560,7 @@ impl World {
         self.chaos.for_components().1.insert(id, host);
     }
 
-    /// Limits how long the clients of a remote component or a store wait to reach it. Call this before the simulation
+    /// Limits how long the clients of a remote component wait to reach it. Call this before the simulation
     /// starts.
     pub fn set_client_timeout(&mut self, id: ComponentId, timeout: SimDuration) {
         self.chaos.for_components().2.set_timeout(id, timeout);

@@ -46,6 +46,8 @@ pub(crate) enum Job {
     },
     /// A thread of the sidecar or init container with this index.
     Sidecar(u8, SidecarJob),
+    /// A thread of a `CpuStress` fault, which never ends.
+    Stress,
 }
 
 /// What a thread of a sidecar or init container works on.
@@ -77,8 +79,8 @@ pub(crate) struct CgroupSpec {
     /// A random number that sets the offset of the CFS periods, because the kernel starts each cgroup's periods at a
     /// random offset.
     pub(crate) phase: u64,
-    /// Whether this cgroup belongs to a sidecar or init container, whose CPU usage does not count towards the
-    /// replica's.
+    /// Whether this cgroup belongs to a sidecar, an init container or a stressor, whose CPU usage is not in the
+    /// replica's gauge.
     pub(crate) is_sidecar: bool,
 }
 
@@ -267,12 +269,7 @@ impl Cpus {
                         self.delayed.push((task, on_time));
                     }
                 });
-                // Round the usage up to whole cores if a CPU stress fault caps the pod's rate: the stressor uses the
-                // rest of the core.
-                let usage = match (group.rate / CORE, (group.rate % CORE) as u32) {
-                    (cores, 1..) if group.rate == group.max_rate => (cores + 1, 0),
-                    usage => usage,
-                };
+                let usage = (group.rate / CORE, (group.rate % CORE) as u32);
                 let member = member(&host.members, slot);
                 if !member.spec.is_sidecar {
                     uses(member.replica, usage);

@@ -1,12 +1,13 @@
 //! The released components.
 
-use gameday_algorithms::released::Released;
+use gameday_algorithms::released::{Released, to_released};
 use gameday_algorithms::{delegate_to_internal, released_family, released_struct};
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration};
 
 use crate::component::pool::HikariCp;
-use crate::component::{self, BuildContext, ComponentModel, Reading, Settings, Use};
+use crate::component::{self, AtFollower, BuildContext, ComponentModel, HarmSignal, Reading, Settings, Use};
+use crate::consensus::RaftGroup;
 use crate::spec;
 
 released_family! {
@@ -23,7 +24,7 @@ released_family! {
         Llm(component::Llm),
         Batcher(component::Batcher),
         Gpus(component::Gpus),
-        Store(component::Store),
+        Store(Store) as converted,
         Mesh(component::Mesh),
     }
 }
@@ -71,6 +72,41 @@ impl Settings for Pool {
 
     fn connects_to(&self) -> Option<&str> {
         Some(&self.to)
+    }
+}
+
+released_struct! {
+    /// A key-value store replicated with Raft, modelled on etcd 3.4.
+    Store => spec::Store {
+        group: RaftGroup,
+        at_follower: AtFollower,
+        timeout: SimDuration,
+        lease: SimDuration,
+        check: bool,
+        blocking_sync: bool,
+    }
+    added { ..Default::default() }
+}
+
+impl Default for Store {
+    fn default() -> Store {
+        to_released(&spec::Store::default())
+    }
+}
+
+impl Settings for Store {
+    delegate_to_internal! {
+        fn check(&self) -> Result<(), String>;
+        fn validate(&self) -> Result<(), SettingsError>;
+        fn levers(&self) -> Vec<CandidateChange>;
+        fn uses(&self) -> &'static [Use];
+        fn readings(&self) -> &'static [Reading];
+        fn harms(&self) -> Vec<HarmSignal>;
+        fn build(&self, context: BuildContext) -> Box<dyn ComponentModel>;
+    }
+
+    fn group(&self) -> Option<&RaftGroup> {
+        Some(&self.group)
     }
 }
 

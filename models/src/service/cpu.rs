@@ -200,6 +200,11 @@ impl Servers {
         limit.map_or(1.0, |limit| (limit.as_milli() as f64 / 1e3 / cores).min(1.0))
     }
 
+    /// The cumulative CPU time of a replica, stress included, in nanoseconds.
+    pub(crate) fn cpu_time(&self, now: Time, id: ReplicaId) -> u128 {
+        self.replicas[id].cpu_time(now, &self.cpus)
+    }
+
     /// Brings the CPU usage gauges up to date, before they are read.
     pub(crate) fn update_cpu_gauges(&mut self, now: Time) {
         for replica in (&mut self.replicas).into_iter().filter(|replica| replica.part_core.1 > 0) {

@@ -6,6 +6,7 @@
 //! no `Condition`, which is all that the fast path checks.
 
 use gameday_algorithms::ids::{FaultId, InjectionId, PodId, ReplicaId, TaskId};
+use gameday_algorithms::place::Reachability;
 use gameday_algorithms::self_healing::Cause;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
@@ -87,7 +88,7 @@ impl Condition {
     }
 
     /// Returns the fraction of the replica's CPU that CPU stress faults leave available.
-    fn cpu_left(&self) -> f64 {
+    pub(super) fn cpu_left(&self) -> f64 {
         self.product(|effect| if let Effect::Cpu(share) = effect { Some(1.0 - share) } else { None })
     }
 
@@ -144,6 +145,11 @@ impl Replica {
         self.condition.as_ref().map_or(span, |condition| span.scale(condition.disk))
     }
 
+    /// The factor by which faults slow the replica's disk down.
+    pub(crate) fn disk_slowness(&self) -> f64 {
+        self.condition.as_ref().map_or(1.0, |condition| condition.disk)
+    }
+
     /// Advances the failure scripts, and returns whether the next response fails.
     #[inline]
     pub(crate) fn fails_by_script(&mut self) -> bool {
@@ -171,7 +177,7 @@ impl Replica {
     }
 
     /// Recomputes the replica's settings from its fault-free settings and all active fault effects. Returns false if
-    /// the replica now holds more requests than its limit.
+    /// the replica now holds more requests than its limit, or if stress leaves it no memory.
     fn assess(&mut self, common: &ServiceSettings) -> bool {
         let Some(condition) = &mut self.condition else { return true };
         let base = condition.base;
@@ -192,7 +198,9 @@ impl Replica {
             self.condition = None;
         }
         self.update_request_limit(common);
-        self.held() <= self.held_max
+        let is_squeezed_out =
+            self.held_max == 0 && self.memory_taken() > 0 && self.reachability == Reachability::Listening;
+        self.held() <= self.held_max && !is_squeezed_out
     }
 }
 
@@ -210,7 +218,8 @@ impl World {
             return;
         };
         if container != MAIN {
-            return self.cluster.add_sidecar_effect(cx, &self.servers, (pod, container), injection, effect);
+            self.cluster.add_sidecar_effect(cx, &self.servers, (pod, container), injection, effect);
+            return self.update_stressor(cx, pod, container);
         }
         let replica = &mut self.servers[id];
         let base = replica.settings;
@@ -222,6 +231,10 @@ impl World {
     pub(crate) fn remove_effects(&mut self, cx: &mut Cx<'_, World>, pod: PodId, injection: InjectionId) {
         let Some(id) = self.cluster[pod].replica else { return };
         self.cluster.remove_sidecar_effects(cx, &self.servers, pod, injection);
+        for container in self.cluster[pod].containers.ids().skip(1) {
+            self.update_stressor(cx, pod, container);
+        }
+
         let Some(condition) = &mut self.servers[id].condition else { return };
         condition.effects.retain(|(by, _)| *by != injection);
         self.reassess(cx, id);
@@ -245,10 +258,13 @@ impl World {
             self.start_queued(cx, id);
         }
         let (replica, service) = self.servers.with_service(id);
-        let speed = replica.settings.speed;
+        let speeds = (replica.settings.speed, replica.disk_slowness());
         let fits = replica.assess(&service.settings);
         let pod = replica.pod;
-        if was_held != is_held || speed != self.servers[id].settings.speed {
+        if let Some(pod) = pod {
+            self.update_stressor(cx, pod, MAIN);
+        }
+        if was_held != is_held || speeds != (self.servers[id].settings.speed, self.servers[id].disk_slowness()) {
             self.disturb_components(cx);
         }
         if let Some(pod) = pod.filter(|_| !fits) {

@@ -10,6 +10,7 @@ mod fault_effects;
 pub(crate) mod queue;
 mod replica_storage;
 mod shed;
+pub(crate) mod stressor;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -285,6 +286,8 @@ pub(crate) struct Levels {
     pub(crate) waiting: TimeWeighted,
     /// Replicas whose process is running.
     pub(crate) running: TimeWeighted,
+    /// Whether any replica has had a stressor, whose CPU time `working` lacks.
+    pub(crate) was_stressed: bool,
 }
 
 /// A replica at run time.
@@ -332,6 +335,7 @@ pub(crate) struct Replica {
     pub(crate) working: TimeWeighted,
     /// Fractional CPU usage that has not been added to `working` yet, as (start time, millionths of a core).
     part_core: (Time, u32),
+    stressor: Option<Box<stressor::Stressor>>,
     pub(crate) taken: u64,
     /// The number of attempts that have reached this replica's current pod.
     pub(crate) reached: u64,
@@ -370,6 +374,7 @@ impl Replica {
             warming_since: None,
             working: TimeWeighted::default(),
             part_core: (Time::ZERO, 0),
+            stressor: None,
             taken: 0,
             reached: 0,
             scraped: 0,
@@ -378,12 +383,12 @@ impl Replica {
     }
 
     /// Resets the replica for a new pod. It must hold no requests.
-    pub(crate) fn renew(&mut self, now: Time, common: &ServiceSettings, settings: ReplicaSettings) {
+    pub(crate) fn renew(&mut self, cpu_time: u128, common: &ServiceSettings, settings: ReplicaSettings) {
         assert!(self.held() == 0, "the replica still has requests");
         self.settings = settings;
         self.resize(common.workers, common.queue);
         self.leaked = 0;
-        self.scraped = self.working.integral(now);
+        self.scraped = cpu_time;
         self.update_request_limit(common);
     }
 
@@ -447,10 +452,9 @@ impl Replica {
 
     /// Returns the replica's mean CPU utilisation since the previous call, as a fraction of its cores or its CPU limit,
     /// whichever is lower.
-    pub(crate) fn scrape_cpu(&mut self, now: Time, every: SimDuration, limit: Option<Cores>) -> f64 {
-        let integral = self.working.integral(now);
-        let used = (integral - self.scraped) as f64 / every.as_nanos() as f64;
-        self.scraped = integral;
+    pub(crate) fn scrape_cpu(&mut self, cpu_time: u128, every: SimDuration, limit: Option<Cores>) -> f64 {
+        let used = (cpu_time - self.scraped) as f64 / every.as_nanos() as f64;
+        self.scraped = cpu_time;
         self.cores_used = used;
         let usable = self.cores().map(f64::from).into_iter().chain(limit.map(|limit| limit.as_milli() as f64 / 1e3));
         usable.reduce(f64::min).map_or(0.0, |cores| used / cores)

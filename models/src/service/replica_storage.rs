@@ -141,12 +141,12 @@ impl Servers {
 
     /// Reports each backend's CPU and memory utilisation to its balancer.
     pub(crate) fn read_signals(&mut self, now: Time, every: SimDuration) {
-        let Servers { services, replicas, .. } = self;
+        let Servers { services, replicas, cpus } = self;
         for service in services {
             for Upstream { pool, replicas: own, .. } in &mut service.upstreams {
                 for &id in &*own {
                     let replica = &mut replicas[id];
-                    let cpu = replica.scrape_cpu(now, every, service.cpu.limit);
+                    let cpu = replica.scrape_cpu(replica.cpu_time(now, cpus), every, service.cpu.limit);
                     let memory = replica.scrape_memory(&service.settings);
                     pool.set_signals(replica.backend, cpu, memory);
                 }

@@ -4,7 +4,7 @@
 //! [`Event::Component`] with one of the highest component ids. Scenario validation ensures that no real component has
 //! such an id.
 
-use gameday_algorithms::ids::{ComponentId, ReplicaSetId};
+use gameday_algorithms::ids::{ComponentId, PodId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::NodeId;
 use sim_core::sim::Cx;
 
@@ -24,10 +24,12 @@ pub(crate) enum Subsystem {
     ControlPlane,
     Quota,
     TaintEviction,
+    Probe,
+    HealthCheck,
 }
 
 impl Subsystem {
-    const ALL: [Subsystem; 11] = [
+    const ALL: [Subsystem; 13] = [
         Subsystem::Remote,
         Subsystem::StatefulSet,
         Subsystem::Volume,
@@ -39,6 +41,8 @@ impl Subsystem {
         Subsystem::ControlPlane,
         Subsystem::Quota,
         Subsystem::TaintEviction,
+        Subsystem::Probe,
+        Subsystem::HealthCheck,
     ];
 
     /// Creates a timer event that delivers `token` to this subsystem when it fires.
@@ -62,6 +66,8 @@ impl World {
             Some(Subsystem::ControlPlane) => self.wake_members(cx, token as usize),
             Some(Subsystem::Quota) => self.end_quota_backoff(cx, ReplicaSetId(token as u16)),
             Some(Subsystem::TaintEviction) => self.evict_intolerant_pods(cx, NodeId(token as u32)),
+            Some(Subsystem::Probe) => self.finish_handshake(cx, PodId::from_word(token)),
+            Some(Subsystem::HealthCheck) => self.check_health(cx, ServiceId(token as u16)),
             None => self.with_component(cx, id, |component, env| component.wake(env, token)),
         }
     }

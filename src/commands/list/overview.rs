@@ -44,7 +44,7 @@ const TOPICS: [(&str, &str); 10] = [
         "cold-cache hot-key ten-million-users replica-lag primary-failover failover-loses-writes active-active \
          durability restore-drill object-store vector-search broker-outage consumer-lag",
     ),
-    ("Consensus (Raft)", "raft-kv raft-elections split-brain rolling-members lost-disk five-nines"),
+    ("Consensus (Raft)", "raft-kv raft-elections split-brain rolling-members lost-disk snapshot-loop five-nines"),
     ("Alerting and observability", "burn-rates alerts-that-sleep noisy-pager no-trace-of-it"),
     (
         "Model serving",

@@ -20,8 +20,8 @@ use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 /// Anycast routing to the nearest region, with failover in seconds. A second balancer picks the replica.
 ///
 /// Limitations: all clients converge after the same time. The model omits the slowest 20% of the Internet, routes that
-/// do not lead to the nearest region, and the BGP hold time (90s in RFC 4271). It does not detect a cut link while the
-/// replicas behind it are healthy, and clients never try a second address. The delay starts at the first call after a
+/// do not lead to the nearest region, and the BGP hold time (90s in RFC 4271). It does not detect a cut that only some
+/// clients have, and clients never try a second address. The delay starts at the first call after a
 /// region fails or recovers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

@@ -29,7 +29,7 @@ const HEALTHY_FRACTION: f64 = 0.18;
 ///
 /// Limitations: the model omits resolvers with an empty cache, resolvers far from their clients, and resolvers so large
 /// that many clients switch region at once. How long resolvers cache beyond the TTL is an assumption. Health checks do
-/// not detect a cut link while the replicas behind it are healthy, and clients never try a second address. The
+/// not detect a cut that only some clients have, and clients never try a second address. The
 /// detection delay starts at the first call after a region fails or recovers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]

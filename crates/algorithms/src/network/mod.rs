@@ -7,6 +7,8 @@
 //! Not modelled: bandwidth and congestion (messages do not delay each other), and message order within a connection.
 
 mod city;
+mod congestion;
+pub(crate) mod impairment;
 mod settings;
 pub(crate) mod stream;
 pub(crate) mod transport;
@@ -19,7 +21,7 @@ use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
 use sim_core::{RequestRng, SimDuration};
 #[doc(hidden)]
-pub use transport::{retransmission_delay, transmission_after};
+pub use transport::{retransmission_delay, retransmission_delay_in_stream, transmission_after};
 
 use crate::place::{Place, RegionId};
 

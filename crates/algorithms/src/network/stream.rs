@@ -1,81 +1,136 @@
-//! A long-lived TCP connection that carries messages in one direction, in order.
+//! A long-lived TCP connection that carries messages in one direction, in order, as Linux does.
 //!
 //! For example, a heartbeat is lost. The next one arrives, but waits behind the gap. Its acknowledgement reveals the
-//! gap, so the sender fills it one round trip later (RFC 8985). If no acknowledgement returns, the sender waits for the
+//! gap, so the sender fills it (RFC 8985). If no acknowledgement returns, the sender sends a probe, then waits for the
 //! retransmission timeout, and then sends one packet at a time. Acknowledgements use the opposite direction, so a
 //! one-way cut stops the streams of both directions.
 //!
 //! A receiver that has read nothing for five seconds reconnects, and the waiting messages are lost. That is etcd's
 //! `ConnReadTimeout` in `rafthttp`.
 //!
-//! Not modelled: message sizes, the growth of the congestion window, and the timeout of a stream with nothing to send.
+//! Not modelled: message sizes, and the receiver's window.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
-use sim_core::{Draw, RequestRng, SimDuration, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
-use super::transport::initial_rto;
+use super::congestion::{RoundTrip, Window};
+use super::impairment::Impairment;
 
 /// How long a receiver waits for data before it reconnects.
 pub(crate) const READ_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 /// The time between two attempts to connect, which is Linux's first timeout for a SYN.
 const DIAL_EVERY: SimDuration = SimDuration::from_secs(1);
+/// The number of messages of about 100 bytes that fit into one packet.
+const MESSAGES_PER_PACKET: usize = 14;
 
 /// The network between the ends of a stream at one instant.
 pub(crate) struct Path<'a> {
     pub(crate) now: Time,
-    /// The probability that a packet to the receiver is lost. It is 1 across a cut.
-    pub(crate) loss: f64,
-    pub(crate) return_loss: f64,
-    pub(crate) round_trip: SimDuration,
+    /// The directions to the receiver and back. `None` stands for a cut.
+    pub(crate) directions: [Option<&'a Impairment>; 2],
+    /// The one-way latency without faults.
+    pub(crate) latency: SimDuration,
     pub(crate) rng: &'a mut RequestRng,
 }
 
-impl Path<'_> {
-    /// The mean congestion window in packets (Mathis et al., 1997), between Linux's minimum and its initial window.
-    fn window(&self) -> usize {
-        (1.5 / self.loss).sqrt().clamp(2.0, 10.0) as usize
-    }
+const THERE: usize = 0;
+const BACK: usize = 1;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    InFlight,
+    /// Resent in the packet of an earlier segment.
+    Merged,
+    Lost,
+    Acknowledged,
 }
 
 #[derive(Clone, Debug)]
 struct Segment<T> {
+    /// Empty once the receiver has read them.
     messages: Vec<T>,
-    is_received: bool,
-    is_acknowledged: bool,
+    size: usize,
+    /// What the sender believes.
+    state: State,
+    /// The latest transmission.
+    stamp: Stamp,
+    is_resent: bool,
+    /// The number of packets that had arrived with the first copy of this segment. `u64::MAX` until then.
+    receipt: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The time of a transmission, and a number that orders simultaneous ones.
+type Stamp = (Time, u64);
+
+#[derive(Clone, Debug)]
+enum Packet {
+    Data { segments: Range<usize>, stamp: Stamp },
+    Acknowledgement { receipts: u64, echo: Stamp },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Timer {
-    /// An acknowledgement reaches the sender, which has more to send.
-    Acknowledgement,
+    Probe,
     Retransmission,
     Dial,
+    Connected,
+}
+
+/// An episode of loss, which reduces the window once.
+#[derive(Clone, Copy, Debug)]
+struct Recovery {
+    since: Time,
+    /// The episode ends when this many segments are acknowledged.
+    segments: usize,
+    /// The window to restore if nothing was lost after all (RFC 3522).
+    earlier_window: Window,
 }
 
 /// The state of both ends of a stream.
 #[derive(Clone, Debug)]
 pub(crate) struct Stream<T> {
-    unsent: Vec<T>,
-    /// The sent segments, from the oldest one that is not acknowledged.
+    unsent: VecDeque<T>,
+    /// The sent segments, from the oldest one that is not acknowledged. `first` is its number.
     sent: VecDeque<Segment<T>>,
+    first: usize,
+    /// The packets on their way, by arrival.
+    packets: BTreeMap<Stamp, Packet>,
+    transmissions: u64,
+    /// The latest arrival in each direction.
+    arrivals: [Time; 2],
+    receipts: u64,
+    read_at: Time,
     /// The messages that have got through in order, which the owner takes.
     pub(crate) delivered: Vec<T>,
+    round_trip: RoundTrip,
+    window: Window,
+    recovery: Option<Recovery>,
+    has_probed: bool,
     /// The number of retransmission timeouts in a row.
     timeouts: u32,
     timer: Option<(Time, Timer)>,
-    read_at: Time,
 }
 
 impl<T> Default for Stream<T> {
     fn default() -> Stream<T> {
         Stream {
-            unsent: Vec::new(),
+            unsent: VecDeque::new(),
             sent: VecDeque::new(),
+            first: 0,
+            packets: BTreeMap::new(),
+            transmissions: 0,
+            arrivals: [Time::ZERO; 2],
+            receipts: 0,
+            read_at: Time::ZERO,
             delivered: Vec::new(),
+            round_trip: RoundTrip::default(),
+            window: Window::default(),
+            recovery: None,
+            has_probed: false,
             timeouts: 0,
             timer: None,
-            read_at: Time::ZERO,
         }
     }
 }
@@ -83,102 +138,237 @@ impl<T> Default for Stream<T> {
 impl<T> Stream<T> {
     /// When `wake` is next due. `None` if the stream is connected, and all its messages are acknowledged.
     pub(crate) fn due(&self) -> Option<Time> {
-        match self.timer? {
-            (at, Timer::Dial) => Some(at),
-            (at, _) => Some(at.min(self.read_at + READ_TIMEOUT)),
-        }
+        let arrival = self.packets.first_key_value().map(|((at, _), _)| *at);
+        let timeout = (!self.sent.is_empty()).then(|| self.read_at + READ_TIMEOUT);
+        [arrival, timeout, self.timer.map(|(at, _)| at)].into_iter().flatten().min()
+    }
+
+    /// Whether every message has reached the receiver, so that the next one may bypass the stream.
+    pub(crate) fn is_drained(&self) -> bool {
+        !self.is_closed() && self.timeouts == 0 && self.unsent.is_empty() && self.sent.is_empty()
     }
 
     /// Sends a message, or drops it while there is no connection.
     pub(crate) fn send(&mut self, path: &mut Path<'_>, message: T) {
-        match self.timer {
-            Some((_, Timer::Dial)) => return,
-            Some(_) => {}
-            None => self.read_at = path.now,
+        if self.is_closed() {
+            return;
         }
-        self.unsent.push(message);
-        self.flush(path);
+        if self.transmissions == 0 {
+            self.round_trip = RoundTrip::new(path.latency * 2);
+        }
+        if self.sent.is_empty() {
+            self.read_at = path.now;
+        }
+
+        self.unsent.push_back(message);
+        if self.flush(path) && self.timeouts == 0 && !self.has_probed {
+            self.set_timer(path.now);
+        }
     }
 
+    /// Sends a keepalive on a stream whose receiver last read something at `read_at`, unless the stream is in use.
+    pub(crate) fn keep_alive(&mut self, path: &mut Path<'_>, message: T, read_at: Time) {
+        if self.is_drained() {
+            self.send(path, message);
+            self.read_at = read_at;
+        }
+    }
+
+    /// Handles the next packet or timer, which must be due.
     pub(crate) fn wake(&mut self, path: &mut Path<'_>) {
-        let Some((_, timer)) = self.timer.take() else { return };
-        if timer == Timer::Dial || path.now >= self.read_at + READ_TIMEOUT {
-            return self.dial(path);
+        if let Some(entry) = self.packets.first_entry().filter(|entry| entry.key().0 <= path.now) {
+            return match entry.remove() {
+                Packet::Data { segments, stamp } => self.receive(path, segments, stamp),
+                Packet::Acknowledgement { receipts, echo } => self.acknowledge(path, receipts, echo),
+            };
         }
 
-        if timer == Timer::Retransmission {
-            self.timeouts += 1;
+        match self.timer.take_if(|(at, _)| *at <= path.now) {
+            Some((_, Timer::Probe)) => self.probe(path),
+            Some((_, Timer::Retransmission)) => self.time_out(path),
+            Some((_, Timer::Connected)) => {}
+            Some((_, Timer::Dial)) | None => self.dial(path),
         }
-        if !self.sent.is_empty() {
-            self.transmit(path, 0);
-        }
-        self.flush(path);
+    }
+
+    fn is_closed(&self) -> bool {
+        matches!(self.timer, Some((_, Timer::Dial | Timer::Connected)))
     }
 
     fn dial(&mut self, path: &mut Path<'_>) {
-        self.unsent.clear();
-        self.sent.clear();
-        self.timeouts = 0;
+        *self = Stream::default();
 
-        if path.rng.chance(path.loss) || path.rng.chance(path.return_loss) {
-            self.timer = Some((path.now + DIAL_EVERY, Timer::Dial));
-        }
+        let handshake = self.arrival(path, BACK).zip(self.arrival(path, THERE));
+        self.timer = Some(match handshake {
+            Some((there, back)) => (there + back.since(path.now), Timer::Connected),
+            None => (path.now + DIAL_EVERY, Timer::Dial),
+        });
     }
 
-    /// Sends the waiting messages as one segment, if the congestion window has room.
-    fn flush(&mut self, path: &mut Path<'_>) {
-        let window = if self.timeouts > 0 { 1 } else { path.window() };
-        let in_flight = self.sent.iter().filter(|segment| !segment.is_acknowledged).count();
-        if self.unsent.is_empty() || in_flight >= window {
-            return;
-        }
-
-        let messages = std::mem::take(&mut self.unsent);
-        self.sent.push_back(Segment { messages, is_received: false, is_acknowledged: false });
-        self.transmit(path, self.sent.len() - 1);
+    /// Draws the arrival of a packet that is sent now. `None` if it is lost.
+    fn arrival(&mut self, path: &mut Path<'_>, direction: usize) -> Option<Time> {
+        let impairment = path.directions[direction]?;
+        let arrival = path.now + path.latency + impairment.draw_delay(path.rng)?;
+        self.arrivals[direction] = arrival.max(self.arrivals[direction]);
+        Some(self.arrivals[direction] + impairment.draw_detour(path.rng))
     }
 
-    fn transmit(&mut self, path: &mut Path<'_>, index: usize) {
-        let timeout = initial_rto(path.round_trip) * (1 << self.timeouts);
-        self.set_timer(path.now + timeout, Timer::Retransmission);
-        if path.rng.chance(path.loss) {
-            return;
+    fn post(&mut self, path: &mut Path<'_>, direction: usize, packet: Packet) {
+        if let Some(arrival) = self.arrival(path, direction) {
+            self.packets.insert((arrival, self.transmissions), packet);
+        }
+        self.transmissions += 1;
+    }
+
+    fn in_flight(&self) -> usize {
+        self.sent.iter().filter(|segment| segment.state == State::InFlight).count()
+    }
+
+    /// Sends lost segments and then new messages, while the window has room. Returns whether it sent anything.
+    fn flush(&mut self, path: &mut Path<'_>) -> bool {
+        let earlier = self.transmissions;
+        for _ in self.in_flight()..self.window.packets() {
+            match self.sent.iter().position(|segment| segment.state == State::Lost) {
+                Some(index) => self.resend(path, index),
+                None if self.unsent.is_empty() => break,
+                None => self.send_segment(path),
+            }
+        }
+        self.transmissions > earlier
+    }
+
+    fn send_segment(&mut self, path: &mut Path<'_>) {
+        let size = self.unsent.len().min(MESSAGES_PER_PACKET);
+        let messages = self.unsent.drain(..size).collect();
+        let stamp = (path.now, self.transmissions);
+        let number = self.first + self.sent.len();
+
+        self.sent.push_back(Segment {
+            messages,
+            size,
+            state: State::InFlight,
+            stamp,
+            is_resent: false,
+            receipt: u64::MAX,
+        });
+        self.post(path, THERE, Packet::Data { segments: number..number + 1, stamp });
+    }
+
+    /// Resends a segment, with the lost ones after it that fit into its packet (`tcp_retrans_collapse`).
+    fn resend(&mut self, path: &mut Path<'_>, index: usize) {
+        let stamp = (path.now, self.transmissions);
+        let mut segments = self.first + index..self.first + index;
+        let mut size = 0;
+        for segment in self.sent.range_mut(index..) {
+            size += segment.size;
+            if !segments.is_empty() && (segment.state != State::Lost || size > MESSAGES_PER_PACKET) {
+                break;
+            }
+            segment.state = if segments.is_empty() { State::InFlight } else { State::Merged };
+            segment.stamp = stamp;
+            segment.is_resent = true;
+            segments.end += 1;
         }
 
-        self.sent[index].is_received = true;
-        for segment in self.sent.iter_mut().take_while(|segment| segment.is_received) {
+        self.post(path, THERE, Packet::Data { segments, stamp });
+    }
+
+    fn receive(&mut self, path: &mut Path<'_>, segments: Range<usize>, stamp: Stamp) {
+        self.receipts += 1;
+        for index in segments.filter_map(|number| number.checked_sub(self.first)) {
+            self.sent[index].receipt = self.receipts.min(self.sent[index].receipt);
+        }
+
+        for segment in self.sent.iter_mut().take_while(|segment| segment.receipt < u64::MAX) {
             if !segment.messages.is_empty() {
                 self.read_at = path.now;
                 self.delivered.append(&mut segment.messages);
             }
         }
 
-        if !path.rng.chance(path.return_loss) {
-            self.acknowledge(path);
-        }
+        self.post(path, BACK, Packet::Acknowledgement { receipts: self.receipts, echo: stamp });
     }
 
-    /// Tells the sender which segments the receiver has.
-    fn acknowledge(&mut self, path: &Path<'_>) {
+    /// Handles the acknowledgement of the first `receipts` packets, which the transmission `echo` caused.
+    fn acknowledge(&mut self, path: &mut Path<'_>, receipts: u64, echo: Stamp) {
+        let in_flight = self.in_flight();
+        let mut measured_from = None;
+        for segment in self.sent.iter_mut().filter(|segment| segment.state != State::Acknowledged) {
+            if segment.receipt <= receipts {
+                segment.state = State::Acknowledged;
+                measured_from.get_or_insert(if segment.is_resent { echo.0 } else { segment.stamp.0 });
+            }
+        }
+        let Some(measured_from) = measured_from else { return };
+        self.round_trip.observe(path.now.since(measured_from));
+        self.window.grow(in_flight - self.in_flight(), in_flight);
+        self.timeouts = 0;
+
+        while self.sent.pop_front_if(|segment| segment.state == State::Acknowledged).is_some() {
+            self.first += 1;
+            self.has_probed = false;
+            self.end_recovery(echo.0);
+        }
+
+        self.mark_lost(path.now, echo);
+        self.flush(path);
+        self.set_timer(path.now);
+    }
+
+    /// Ends the recovery if it is complete, or if a packet that was `sent` before it has filled the gap.
+    fn end_recovery(&mut self, sent: Time) {
+        if let Some(recovery) = self.recovery.take_if(|recovery| sent < recovery.since) {
+            self.window = recovery.earlier_window;
+            for segment in self.sent.iter_mut().filter(|segment| segment.state == State::Lost) {
+                segment.state = State::InFlight;
+            }
+        }
+        self.recovery.take_if(|recovery| recovery.segments <= self.first);
+    }
+
+    /// Gives up the unacknowledged segments that were sent `before` a transmission.
+    fn mark_lost(&mut self, now: Time, before: Stamp) {
+        let segments = self.first + self.sent.len();
         for segment in &mut self.sent {
-            segment.is_acknowledged = segment.is_received;
-        }
-        while self.sent.front().is_some_and(|segment| segment.is_acknowledged) {
-            self.sent.pop_front();
-            self.timeouts = 0;
-            self.timer = None;
-        }
-
-        if !self.sent.is_empty() || !self.unsent.is_empty() {
-            self.set_timer(path.now + path.round_trip, Timer::Acknowledgement);
+            if segment.state == State::Acknowledged || segment.stamp >= before {
+                continue;
+            }
+            segment.state = State::Lost;
+            if self.recovery.is_none() {
+                self.recovery = Some(Recovery { since: now, segments, earlier_window: self.window });
+                self.window.reduce();
+            }
         }
     }
 
-    /// Sets the timer, unless it is due earlier.
-    fn set_timer(&mut self, at: Time, timer: Timer) {
-        if self.timer.is_none_or(|(due, _)| at < due) {
-            self.timer = Some((at, timer));
+    fn probe(&mut self, path: &mut Path<'_>) {
+        if self.unsent.is_empty() {
+            self.resend(path, self.sent.len() - 1);
+        } else {
+            self.send_segment(path);
         }
+
+        self.has_probed = true;
+        self.timer = Some((path.now + self.round_trip.timeout(0), Timer::Retransmission));
+    }
+
+    fn time_out(&mut self, path: &mut Path<'_>) {
+        self.mark_lost(path.now, (Time::MAX, 0));
+        self.window.collapse();
+        self.timeouts += 1;
+
+        self.flush(path);
+        self.set_timer(path.now);
+    }
+
+    fn set_timer(&mut self, now: Time) {
+        self.timer = self.sent.front().map(|segment| {
+            let timeout = now.max(segment.stamp.0 + self.round_trip.timeout(self.timeouts));
+            if self.recovery.is_some() || self.has_probed {
+                return (timeout, Timer::Retransmission);
+            }
+            (timeout.min(now + self.round_trip.probe_timeout(self.sent.len())), Timer::Probe)
+        });
     }
 }
 
@@ -186,17 +376,19 @@ impl<T> Stream<T> {
 mod tests {
     use super::*;
 
-    /// Sends a message every 100 ms for `seconds`. `losses` gives the loss of both directions in each millisecond.
-    /// Returns the milliseconds at which each delivered message was sent and delivered.
-    fn deliveries(seconds: u64, losses: impl Fn(u64) -> (f64, f64)) -> Vec<(u64, u64)> {
+    /// Sends a message every 100 ms for `seconds`, with a latency of 1 ms. `losses` gives the loss of both directions in
+    /// each millisecond. Returns the milliseconds at which each delivered message was sent and delivered.
+    fn deliveries(seconds: u64, losses: impl Fn(u64) -> [f64; 2]) -> Vec<(u64, u64)> {
         let mut stream = Stream::default();
         let mut rng = RequestRng::new(1);
         let mut all = Vec::new();
         for ms in 0..seconds * 1_000 {
             let now = Time::ZERO + SimDuration::from_millis(ms);
-            let (loss, return_loss) = losses(ms);
-            let path = &mut Path { now, loss, return_loss, round_trip: SimDuration::from_millis(1), rng: &mut rng };
-            if stream.due() == Some(now) {
+            let impairments = losses(ms).map(|loss| Impairment { loss, ..Impairment::default() });
+            let directions = impairments.each_ref().map(Some);
+            let path = &mut Path { now, directions, latency: SimDuration::from_millis(1), rng: &mut rng };
+
+            while stream.due().is_some_and(|time| time <= now) {
                 stream.wake(path);
             }
             if ms % 100 == 0 {
@@ -207,34 +399,35 @@ mod tests {
         all
     }
 
-    fn cut_until(end: u64) -> impl Fn(u64) -> (f64, f64) {
-        move |ms| if ms < end { (1.0, 1.0) } else { (0.0, 0.0) }
+    fn cut_until(end: u64) -> impl Fn(u64) -> [f64; 2] {
+        move |ms| [f64::from(ms < end); 2]
     }
 
     #[test]
     fn the_next_message_reveals_a_lost_one() {
-        assert_eq!(deliveries(1, cut_until(1))[..3], [(0, 101), (100, 101), (200, 200)]);
+        assert_eq!(deliveries(1, cut_until(1))[..3], [(0, 103), (100, 103), (200, 201)]);
     }
 
     #[test]
     fn a_short_cut_delays_messages_until_the_next_retransmission() {
-        let all = deliveries(1, cut_until(300));
-        assert_eq!((all.len(), all[0]), (10, (0, 201 + 402)));
+        // The probe follows the second message by 12 ms. Two timeouts of 202 ms and 404 ms come next.
+        let all = deliveries(1, cut_until(500));
+        assert_eq!((all.len(), all[0]), (10, (0, 112 + 202 + 404 + 1)));
     }
 
     #[test]
     fn a_long_cut_loses_the_messages_until_the_next_connection() {
-        assert_eq!(deliveries(30, cut_until(20_500))[0], (21_000, 21_000));
+        assert_eq!(deliveries(30, cut_until(20_500))[0], (21_100, 21_101));
     }
 
     #[test]
     fn a_stream_stops_without_acknowledgements() {
-        assert_eq!(deliveries(30, |_| (0.0, 1.0)), [(0, 0), (100, 100), (200, 200)]);
+        assert_eq!(deliveries(30, |_| [0.0, 1.0]), [(0, 1), (100, 101), (200, 201), (300, 301)]);
     }
 
     #[test]
     fn a_lossy_stream_delivers_each_message_once_and_in_order() {
-        let all = deliveries(110, |ms| if ms < 100_000 { (0.1, 0.1) } else { (0.0, 0.0) });
+        let all = deliveries(110, |ms| [if ms < 100_000 { 0.1 } else { 0.0 }; 2]);
         assert!(all.iter().map(|(sent, _)| *sent).eq((0..110_000).step_by(100)));
     }
 }

@@ -5,16 +5,16 @@
 //! sender gives up after 15 retransmissions (`tcp_retries2`). On a short path that takes 924.6 s, the value in Linux's
 //! ip-sysctl documentation.
 //!
-//! Not modelled: fast retransmit, which needs more data after the lost segment than a call sends.
+//! A call sends nothing after its message, so only a stream of messages benefits from fast retransmit.
 
 use sim_core::{Draw, SimDuration, Time};
 
-const RTO_MIN: SimDuration = SimDuration::from_millis(200);
-const RTO_MAX: SimDuration = SimDuration::from_secs(120);
+pub(super) const RTO_MIN: SimDuration = SimDuration::from_millis(200);
+pub(super) const RTO_MAX: SimDuration = SimDuration::from_secs(120);
 const RETRANSMISSIONS: u32 = 15;
 
 /// Returns TCP's initial retransmission timeout (RTO) for the given round-trip time.
-pub(super) fn initial_rto(round_trip: SimDuration) -> SimDuration {
+fn initial_rto(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
 
@@ -32,6 +32,23 @@ pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl D
         pause = (pause * 2).min(RTO_MAX);
     }
     None
+}
+
+/// Like [`retransmission_delay`], for a message that the next one on its connection follows after `gap`. Unless that is
+/// lost too, it reveals the loss before the timeout.
+#[doc(hidden)]
+pub fn retransmission_delay_in_stream(
+    loss: f64,
+    round_trip: SimDuration,
+    gap: SimDuration,
+    rng: &mut impl Draw,
+) -> Option<SimDuration> {
+    let delay = retransmission_delay(loss, round_trip, rng)?;
+    let is_revealed = gap < RTO_MIN && delay > SimDuration::ZERO && !rng.chance(loss);
+    if !is_revealed {
+        return Some(delay);
+    }
+    Some(gap + round_trip + retransmission_delay(loss, round_trip, rng)?)
 }
 
 /// The times of all transmissions of a message first sent at `sent`, until the sender gives up.

@@ -34,14 +34,14 @@
 
 mod connections;
 mod pause;
+mod snapshots;
 
 use sim_core::queue::Queue;
 use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
 
-#[doc(hidden)]
-pub use self::connections::Impairment;
 use self::connections::{Connections, StreamId};
 use self::pause::Pause;
+use self::snapshots::Transfers;
 use super::blocking_disk_sync::MainLoop;
 use super::configuration::{Configuration, MemberId, Members};
 use super::elections::{Decision, Decisions, Reason};
@@ -49,6 +49,8 @@ use super::journal::{Loss, WriteId};
 use super::member::{Input, Member, Output, Role};
 use super::message::Message;
 use super::settings::Settings;
+#[doc(hidden)]
+pub use crate::network::impairment::Impairment;
 use crate::support::slots::{SlotId, Slots};
 
 /// The settings of a simulated Raft group, including its network and disks.
@@ -159,6 +161,7 @@ impl<A: Watch, B: Watch> Watch for (A, B) {
 enum Event {
     Wake(MemberId),
     Deliver(SlotId<Option<Envelope>>),
+    Paced(SlotId<Option<Envelope>>),
     Forwarded { to: MemberId, command: u64 },
     Stream(StreamId),
     Written { id: MemberId, write: WriteId },
@@ -257,6 +260,7 @@ pub struct Group<W = ()> {
     network: Network,
     connections: Connections,
     pauses: Vec<Pause>,
+    transfers: Option<Transfers>,
     /// The duration of each [`Disk`] operation.
     disks: [Sampler; 3],
     disk_rng: RequestRng,
@@ -341,6 +345,7 @@ impl<W: Watch> Group<W> {
             },
             connections: Connections::default(),
             pauses: Vec::new(),
+            transfers: None,
             disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
                 .map(sampler),
             disk_rng: RequestRng::new(rng.next_u64()),
@@ -471,12 +476,14 @@ impl<W: Watch> Group<W> {
                 }
             }
             Event::Deliver(slot) => {
-                let envelope = self.in_flight[slot].take();
-                self.in_flight.remove(slot);
-                let Envelope { from, to, message } = envelope.expect("a message is delivered once");
+                let Envelope { from, to, message } = self.take_envelope(slot);
                 if self.connections.exist() || !self.network.cut[from.index()].contains(to) {
                     self.step(to, Input::Message(from, message));
                 }
+            }
+            Event::Paced(slot) => {
+                let envelope = self.take_envelope(slot);
+                self.send_paced(envelope);
             }
             Event::Forwarded { to, command } => self.connections.commands.push_back((to, command)),
             Event::Stream(id) => self.wake_stream(id),
@@ -488,6 +495,13 @@ impl<W: Watch> Group<W> {
                 self.step(id, Input::Synced(write));
             }
         }
+    }
+
+    #[inline]
+    fn take_envelope(&mut self, slot: SlotId<Option<Envelope>>) -> Envelope {
+        let envelope = self.in_flight[slot].take();
+        self.in_flight.remove(slot);
+        envelope.expect("a message is delivered once")
     }
 
     /// Makes a member's main loop wait for a sync that starts now.
@@ -642,7 +656,7 @@ impl<W: Watch> Group<W> {
     }
 
     fn send(&mut self, from: MemberId, to: MemberId, message: Message) {
-        if self.connections.were_disturbed {
+        if self.connections.are_inspected {
             return self.send_on_stream(from, to, message);
         }
         if self.network.rng.chance(self.network.duplicates) {
@@ -698,8 +712,14 @@ impl<W: Watch> Group<W> {
     /// Sets the members that `from` cannot reach. Messages in flight to them are lost.
     pub fn cut(&mut self, from: MemberId, to: Members) {
         self.leave_idle();
-        self.network.cut[from.index()] = to;
-        self.connections.were_disturbed = self.connections.exist();
+        let earlier = std::mem::replace(&mut self.network.cut[from.index()], to);
+
+        if self.connections.exist() {
+            self.connections.are_inspected = true;
+            for other in to.without_all(earlier).iter() {
+                self.keep_alive(from, other);
+            }
+        }
     }
 
     /// Partitions the network into `parts`. A member that is in no part is isolated.

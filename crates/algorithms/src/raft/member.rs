@@ -189,6 +189,9 @@ pub struct Member {
     /// The latest heartbeat round that a quorum has acknowledged.
     quorum_round: Round,
     heartbeat_at: Time,
+    /// The time of the latest quorum check, and the members that have responded since.
+    checked_at: Time,
+    responsive: Members,
     reads: VecDeque<PendingRead>,
     /// The reads that arrived before any entry of this term was committed.
     early_reads: Vec<(MemberId, u64)>,
@@ -228,6 +231,8 @@ impl Member {
             round: Round::default(),
             quorum_round: Round::default(),
             heartbeat_at: Time::MAX,
+            checked_at: Time::ZERO,
+            responsive: Members::NONE,
             reads: VecDeque::new(),
             early_reads: Vec::new(),
             transfer: None,
@@ -421,6 +426,10 @@ impl Member {
             self.quorum_round = self.round;
             self.peers.iter_mut().for_each(|peer| peer.round = self.round);
             self.heartbeat_at = heartbeat + self.settings.heartbeat;
+            let every = self.settings.election_timeout.0;
+            self.checked_at =
+                self.checked_at + every * (heartbeat.since(self.checked_at).as_nanos() / every.as_nanos());
+            self.responsive = self.configuration().members();
         } else if let Some(leader) = self.leader {
             self.follow(then, leader);
         }
@@ -428,8 +437,7 @@ impl Member {
 
     /// Handles the leader's timer: checks the quorum, expires a leadership transfer and sends heartbeats.
     fn leader_tick(&mut self, cx: &mut Cx<'_>) {
-        let timeout = self.settings.election_timeout.1;
-        if self.quorum_round.sent + timeout <= cx.now {
+        if self.has_lost_quorum(cx.now) {
             if self.settings.check_quorum {
                 self.reason = Some(Reason::NoQuorum);
                 self.step_down(cx);
@@ -442,6 +450,24 @@ impl Member {
         // the quorum and transfer checks above.
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         self.heartbeat(cx);
+    }
+
+    /// Checks once per shortest election timeout whether a quorum has responded since the previous check, as etcd does.
+    fn has_lost_quorum(&mut self, now: Time) -> bool {
+        // The clock may have been set back.
+        self.checked_at = self.checked_at.min(now);
+        if now < self.checked_at + self.settings.election_timeout.0 {
+            return false;
+        }
+
+        self.checked_at = now;
+        let responsive = std::mem::replace(&mut self.responsive, Members::NONE);
+        !self.configuration().is_quorum(responsive.with(self.id))
+    }
+
+    /// Whether a member that times out alone cannot depose the leader.
+    pub(super) fn resists_disruption(&self) -> bool {
+        self.settings.pre_vote && self.settings.check_quorum
     }
 
     // ---- Elections (section 5.2, pre-vote: dissertation 9.6)
@@ -540,6 +566,8 @@ impl Member {
         // this term.
         self.quorum_round = Round { sent: cx.now, ..self.round };
         self.heartbeat_at = cx.now + self.settings.heartbeat;
+        self.checked_at = cx.now;
+        self.responsive = Members::NONE;
         (self.transfer, self.lease_is_void) = (None, false);
         self.add(Payload::Blank);
         self.replicate(cx);
@@ -806,6 +834,7 @@ impl Member {
     }
 
     fn appended(&mut self, cx: &mut Cx<'_>, from: MemberId, matched: Index) {
+        self.responsive = self.responsive.with(from);
         let advanced = self.peers[from.index()].advance(matched);
         if from != self.id {
             self.send_appends(cx, from);
@@ -918,6 +947,7 @@ impl Member {
     }
 
     fn handle_heartbeat_response(&mut self, cx: &mut Cx<'_>, from: MemberId, round: Round) {
+        self.responsive = self.responsive.with(from);
         let latest = self.round;
         let peer = &mut self.peers[from.index()];
         peer.round = if self.settings.has(Mutant::ReadReuse) { latest } else { peer.round.max(round) };
@@ -1025,6 +1055,7 @@ impl Member {
         let last = self.log.last_index();
         for new in configuration.members().without_all(self.configuration().members()).iter() {
             self.peers[new.index()].reset(last);
+            self.responsive = self.responsive.with(new);
         }
         self.add(Payload::Configuration(configuration));
         self.replicate(cx);
@@ -1054,6 +1085,11 @@ impl Member {
         if index > self.log.snapshot().last.index && index <= self.safe() {
             self.log.compact(index, state, bytes, self.settings.trailing);
         }
+    }
+
+    /// Compacts all applied entries into a snapshot of `bytes`.
+    pub(super) fn replace_log_with_snapshot(&mut self, bytes: u64) {
+        self.log.compact(self.applied, self.applied, bytes, 0);
     }
 
     fn send_chunk(&self, cx: &mut Cx<'_>, to: MemberId) {

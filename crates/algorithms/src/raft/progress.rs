@@ -56,6 +56,12 @@ impl Progress {
         }
     }
 
+    /// Whether the member is being sent a snapshot.
+    #[doc(hidden)]
+    pub fn needs_snapshot(&self) -> bool {
+        matches!(self.flow, Flow::Snapshot { .. })
+    }
+
     /// Discards the progress, and starts probing after the leader's `last` index.
     pub(super) fn reset(&mut self, last: Index) {
         (self.matched, self.next, self.round) = (0, last + 1, Round::default());

@@ -105,9 +105,14 @@ impl MissDetector<'_> {
                 // if no incident followed. For example, an empty zone or region stays closed to new nodes, and a
                 // brown-out also affects pods that start later.
                 Hits::Zones | Hits::Regions | Hits::Nodes => !self.may_have_harmed(firing),
-                Hits::Pods if self.spec.kind == "BrownOut" => !self.may_have_harmed(firing),
+                Hits::Pods if self.spec.kind == "BrownOut" || self.affects_new_pods() => !self.may_have_harmed(firing),
                 Hits::Pods | Hits::Members | Hits::Seats => true,
             }
+    }
+
+    fn affects_new_pods(&self) -> bool {
+        let scenario = self.layout.scenario;
+        scenario.injections().zip(&scenario.faults).any(|(spec, fault)| spec.path == self.spec.path && fault.new_pods)
     }
 
     fn is_in_warm_up(&self, firing: &Firing<'_>) -> bool {
@@ -136,8 +141,12 @@ impl MissDetector<'_> {
         match (self.spec.what.hits(), self.spec.what.names()) {
             (Hits::Named, Named::Emptied(component)) => self.is_idle_component(component),
             _ if target.component.as_deref().is_some_and(|name| self.is_idle_remote(name)) => true,
-            // The memory of an idle pod is still taken from its node.
-            (Hits::Pods, _) if self.spec.kind == "MemoryStress" && !layout.scenario.nodes.is_empty() => false,
+            // Stress in an idle pod is still taken from its node.
+            (Hits::Pods, _)
+                if matches!(self.spec.kind, "MemoryStress" | "CpuStress") && !layout.scenario.nodes.is_empty() =>
+            {
+                false
+            }
             (Hits::Pods, _) => {
                 !firing.hit.is_empty()
                     && firing.hit.len() == firing.victims as usize

@@ -228,19 +228,30 @@ fn a_store_commits_each_write_once_and_stays_consistent_under_faults() {
     let steps = r#"Use(of: "it", to: "put"), Use(of: "it", to: "get")"#;
     let faults = r#"regions: { "here": (city: "frankfurt", zones: 3) }, faults: [
         (what: LoseMembers, target: (component: "it"), when: Every(interval: "1min"), lasts: "40s"),
-        (what: Partition, target: (component: "it", count: 1), when: Every(interval: "97s"), lasts: "20s"),
+        (what: Partition, target: (component: "it", count: 1), when: Every(interval: "97s"), lasts: "CUT"),
         (what: DiskStress(50.0), target: (component: "it", count: 2), when: Every(interval: "5min"), lasts: "1min"),
         (what: ClockSkew(offset: "3s", drift: "20%"), target: (component: "it", count: 1), when: Every(interval: "7min"), lasts: "2min"),
         (what: Crash(), when: Every(interval: "11min")),
         (name: "disk", what: LoseMembers(disk: Empty), target: (component: "it"), when: Every(interval: "13min")),
     ], actions: [(do: Replace, target: (component: "it"), when: On(fact: Begins("disk"), times: 100))]"#;
-    for store in
-        crate::support::sampled("scenarios", ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"])
-    {
-        let results = run(&format!("Store({store}, check: true, timeout: \"20s\")"), 3, "20/s", steps, faults);
+    // A short cut loses nothing. Each of the 74 long ones closes the connections, and a member's messages are then lost
+    // until it redials, for half a second on average. A third of the clients use that member.
+    let cuts = [("3s", 1.0), ("20s", 74.0 * 0.5 * 20.0 / 3.0)];
+    let stores = ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"];
+    let cases = Vec::from_iter(stores.into_iter().flat_map(|store| cuts.map(|cut| (store, cut))));
+
+    for (store, (cut, failures_max)) in crate::support::sampled("scenarios", cases) {
+        let faults = &faults.replace("CUT", cut);
+        let results = run(
+            &format!("Store({store}, check: true, retry_writes: true, timeout: \"20s\")"),
+            3,
+            "20/s",
+            steps,
+            faults,
+        );
         let metric = |name| value(&results, "component", "it", name);
         assert_eq!((metric("violations"), metric("stale")), (0.0, 0.0), "{store}");
-        assert!(metric("leader_changes") > 100.0 && metric("gave_up") < 100.0, "{store}: {}", metric("gave_up"));
+        assert!(metric("leader_changes") > 100.0 && metric("gave_up") < failures_max, "{store}: {}", metric("gave_up"));
         // Allow some slack in the commit count: a write may have committed even though its client crashed or timed out.
         let answered = value(&results, "service", "shop", "ok");
         assert!(answered > 135_000.0 && (metric("committed") - answered).abs() < 300.0, "{store}");

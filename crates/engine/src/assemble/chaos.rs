@@ -4,7 +4,6 @@ use gameday_spec::schema::{Fault, SteadyState, Target};
 use models::chaos::{self, BuildContext, SlowResponse};
 use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};
-use models::spec::Component;
 use models::spec::Disruption;
 use models::world::World;
 use sim_core::SimDuration;
@@ -25,6 +24,10 @@ impl Assembly<'_> {
             if let Some(Fault { what: Disruption::Slow(slow), whole: true, .. }) = self.scenario.faults.get(index) {
                 fault.disruption = Box::new(SlowResponse::new(*slow));
             }
+            if let Some(restart) = self.scenario.faults.get(index).and_then(Fault::restart_time) {
+                fault.at_once = false;
+                fault.lasts = Some(restart);
+            }
             let id = world.add_fault(match spec.people {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
@@ -38,6 +41,9 @@ impl Assembly<'_> {
                 if let Some(name) = self.scenario.gitops_service_of(action) {
                     world.set_change_route(id, self.layout.service(&name), action.via.unwrap_or_default());
                 }
+            }
+            if self.scenario.faults.get(index).is_some_and(|fault| fault.new_pods) {
+                world.extend_to_new_pods(id);
             }
             if let Some(member) = spec.target.member {
                 world.set_target_member(id, member);
@@ -53,9 +59,7 @@ impl Assembly<'_> {
 
     pub(super) fn locate_components(&self, world: &mut World) {
         for (name, component) in &self.scenario.components {
-            let timeout =
-                if let Component::Store(store) = component { Some(store.timeout) } else { component.client_timeout() };
-            if let Some(timeout) = timeout {
+            if let Some(timeout) = component.client_timeout() {
                 world.set_client_timeout(self.layout.component(name), timeout);
             }
             let Some(location) = component.location() else { continue };

@@ -131,6 +131,11 @@ impl<'a> Assembly<'a> {
         let pool = pool.with_locality(service.routing.locality).with_slow_start(service.routing.slow_start, max_weight);
         assert_eq!(world.add_service(settings, pool), id, "service IDs match the layout");
         world.set_discipline(id, service.discipline);
+        for (name, kind, _) in service.probes() {
+            if service.exec_probes.iter().any(|probe| probe == name) {
+                world.set_exec_probe(id, kind);
+            }
+        }
         if let Some(lag) = &service.routing.endpoint_lag {
             world.set_endpoint_lag(id, lag.sampler(&self.inputs.recordings));
         }

@@ -87,7 +87,11 @@ impl Aim {
             aim.named.workloads.extend(side.workload.as_deref().map(|name| layout.workload(name)));
         }
         let is_place = |side: &&Target| side.service.is_none() && side.component.is_none() && side.workload.is_none();
-        aim.isolates_nodes = properties.impacts.contains(&Impact::Partition) && sides.iter().all(is_place);
+        aim.isolates_nodes = properties
+            .impacts
+            .iter()
+            .any(|impact| matches!(impact, Impact::Partition | Impact::PacketLoss(_) | Impact::Delay(_)))
+            && sides.iter().all(is_place);
         match fault.what.names() {
             Named::Emptied(name) => _ = aim.named.components.insert(layout.component(name)),
             Named::Release(name) => {

@@ -164,6 +164,7 @@ impl TrialFault {
                 until: None,
                 status: None,
                 whole: false,
+                new_pods: false,
             });
         }
         if let Some((drill, service)) = self.drill(scenario).zip(self.service()) {

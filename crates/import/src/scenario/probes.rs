@@ -7,6 +7,7 @@ use crate::system::{Member, Probe, ProbeDetails, Role, System, Workload};
 use crate::value_origin::Origins;
 
 const HEALTH: &str = "health";
+const KINDS: [&str; 3] = ["startup", "liveness", "readiness"];
 
 impl System {
     /// Whether a workload needs a health endpoint, because its probes send requests that compete with other traffic for
@@ -36,6 +37,13 @@ pub(super) fn for_service(workload: &Workload, has_endpoint: bool) -> Option<Ent
     }
 }
 
+/// The `exec_probes` field of a service.
+pub(super) fn exec_probes(workload: &Workload) -> Option<Entry> {
+    let commands = workload.main()?.probes.iter().filter(|(kind, probe)| KINDS.contains(kind) && probe.how == "exec");
+    let kinds = Vec::from_iter(commands.map(|(kind, _)| element(text(kind))));
+    (!kinds.is_empty() && workload.cron_job.is_none()).then(|| field("exec_probes", list(kinds)))
+}
+
 /// The `probes` field of one container. With `has_endpoint`, request probes call the service's health endpoint.
 pub(super) fn for_member(member: &Member, has_endpoint: bool) -> Entry {
     probes(member.container.probes.iter(), |kind, probe| {
@@ -55,7 +63,7 @@ fn probes<'a>(
         let (_, probe) = all.clone().find(|(own, _)| **own == kind)?;
         Some(field(kind, fields("", settings(kind, probe))))
     };
-    field("probes", fields("", ["startup", "liveness", "readiness"].into_iter().filter_map(probe).collect())).optional()
+    field("probes", fields("", KINDS.into_iter().filter_map(probe).collect())).optional()
 }
 
 fn handler(ProbeDetails { is_request, .. }: &ProbeDetails, has_endpoint: bool) -> Entry {

@@ -28,6 +28,7 @@ impl System {
             Some(_) => all.extend(CronJob::probes()),
             None => all.extend(probes::for_service(workload, self.has_health_endpoint(workload))),
         }
+        all.extend(probes::exec_probes(workload));
         all.extend(stateful_set::stateful(workload));
         all.extend(self.scaling(workload, &plan.stores));
         all.extend(self.budget(workload));

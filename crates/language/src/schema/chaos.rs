@@ -28,7 +28,7 @@ released_struct! {
         when: Schedule,
         until: Option<Trigger>,
     }
-    added { whole: false }
+    added { whole: false, new_pods: false }
 }
 
 impl Fault {

@@ -45,9 +45,19 @@ pub struct Fault {
     /// Calls to other services and waits for components keep their speed. Default: false.
     #[serde(default)]
     pub whole: bool,
+    /// Whether the fault belongs to the service, as a bad configuration does, so that the pods that start while it is
+    /// active have it too. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub new_pods: bool,
 }
 
 impl Fault {
+    /// How long the fault's target takes to restart, if it crashes a Raft member or a remote component.
+    pub fn restart_time(&self) -> Option<SimDuration> {
+        let default = self.what.properties().default_restart.filter(|_| self.target.is_outside_pods())?;
+        Some(self.lasts.unwrap_or(default))
+    }
+
     /// The fault as a demand on the system: without the surge of an upgrade, which a team chooses.
     pub fn as_demand(&self) -> Fault {
         let mut fault = self.clone();
@@ -217,6 +227,11 @@ pub struct Target {
 }
 
 impl Target {
+    /// Whether the target is a component or a member of the control plane.
+    pub fn is_outside_pods(&self) -> bool {
+        self.component.is_some() || self.member.is_some()
+    }
+
     /// The number of the selected node, in a scenario that has been loaded.
     pub fn node_number(&self) -> Option<u32> {
         self.node.as_ref()?.number()

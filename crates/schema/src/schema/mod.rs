@@ -309,6 +309,10 @@ pub struct Service {
     pub stateful: Option<StatefulSet>,
     /// Startup, liveness and readiness probes. If omitted, every running replica is ready.
     pub probes: Probes,
+    /// The `probes` that run a command inside the container, such as `["liveness"]`. Network faults do not reach them.
+    /// Default: none. Upstream: Kubernetes `exec`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exec_probes: Vec<String>,
     /// Autoscaler that adjusts the number of replicas to the load, such as a HorizontalPodAutoscaler (HPA). With
     /// `groups`, each group is scaled separately. Default: None.
     #[serde(serialize_with = "plain_none")]
@@ -397,6 +401,7 @@ impl Default for Service {
             pod: Pod::default(),
             stateful: None,
             probes: Probes::default(),
+            exec_probes: Vec::new(),
             autoscaler: Autoscaler::default(),
             budget: None,
             evict_unready: false,

@@ -347,7 +347,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(inferred, ["tracing", "key", "http_metrics"]);
+        assert_eq!(inferred, ["tracing", "key", "balancing", "http_metrics"]);
     }
 
     #[test]

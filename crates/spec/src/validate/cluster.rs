@@ -153,7 +153,7 @@ impl Check<'_> {
         if group.raft.chunk != RaftSettings::default().chunk {
             self.invalid(
                 &format!("{at}.chunk"),
-                "`chunk` is not supported here, because snapshot size is not modelled",
+                "`chunk` is not supported here; the `snapshots` of a Store set their size and speed",
             );
         }
         if longest > ELECTION_MAX {
@@ -193,6 +193,12 @@ impl Check<'_> {
         for (field, kind, settings) in service.probes() {
             if let Some(settings) = settings {
                 self.probe(&format!("{path}.probes.{field}"), service, kind, settings);
+            }
+        }
+        let kinds = service.probes().map(|(name, ..)| name);
+        for (index, name) in service.exec_probes.iter().enumerate() {
+            if !kinds.contains(&name.as_str()) {
+                self.unknown(&format!("{path}.exec_probes[{index}]"), "probe", name, kinds.into_iter());
             }
         }
         if service.evict_unready && service.budget.is_none() {

@@ -32,6 +32,9 @@ impl Check<'_> {
         for (index, fault) in scenario.faults.iter().enumerate() {
             self.fault_context(&format!("faults[{index}].what"), fault);
             self.status(&format!("faults[{index}].status"), fault);
+            if fault.new_pods {
+                self.new_pods(&format!("faults[{index}].new_pods"), fault);
+            }
             if fault.whole {
                 self.whole_response(&format!("faults[{index}].whole"), fault);
             }
@@ -51,8 +54,26 @@ impl Check<'_> {
     fn whole_response(&mut self, path: &str, fault: &Fault) {
         if !matches!(fault.what, Disruption::Slow(_)) {
             self.invalid(path, format!("applies only to Slow, not to {}", fault.what.name()));
+        } else if fault.target.is_outside_pods() {
+            self.invalid(path, "applies to the steps of a service, and the target has none");
         } else if fault.target.container.is_some() {
             self.invalid(path, "applies to the steps of a service; remove it or the target's `container`");
+        }
+    }
+
+    /// Checks that a fault with `new_pods: true` has a lasting effect on all pods that match its target.
+    fn new_pods(&mut self, path: &str, fault: &Fault) {
+        let Target { count, percent, .. } = fault.target;
+        if !fault.what.properties().extends_to_new_pods {
+            let name = fault.what.name();
+            self.invalid(
+                path,
+                format!("applies to faults that degrade running pods, such as Errors or Slow, not to {name}"),
+            );
+        } else if fault.target.is_outside_pods() {
+            self.invalid(path, "the target has no pods");
+        } else if count.is_some() || percent.is_some() || matches!(fault.when, Schedule::Monkey(_)) {
+            self.invalid(path, "cannot be combined with `count`, `percent` or Monkey, which select existing pods");
         }
     }
 
@@ -81,7 +102,7 @@ impl Check<'_> {
             let help = "model the API server's capacity: `cluster: (api: ())`";
             self.advise(Code::InvalidValue, path, message, help);
         }
-        if fault.target.component.is_some() {
+        if fault.target.is_outside_pods() {
             self.model(path, fault.what.validate_for_component());
         }
     }
@@ -115,7 +136,8 @@ impl Check<'_> {
             return;
         }
         let lasts = format!("{path}.lasts");
-        match (injection.what.at_once(), injection.lasts) {
+        let restarts = injection.what.properties().default_restart.is_some() && injection.target.is_outside_pods();
+        match (injection.what.at_once().filter(|_| !restarts), injection.lasts) {
             (Some(why), Some(_)) => self.invalid(&lasts, why),
             (None, Some(SimDuration::ZERO)) => {
                 self.invalid(&lasts, "`lasts` must be greater than 0s; omit it to last until the end of the run");
@@ -164,10 +186,6 @@ impl Check<'_> {
         if injection.from.member.is_some() {
             self.invalid(&format!("{from}.member"), "`member` is allowed only in `target`, not in `from`");
         }
-        if injection.target.member.is_some() && injection.target.component.is_none() && !hits.are_members() {
-            let message = "`member` requires a `component` that names a Store, except in LoseMembers, Stop and Replace";
-            self.invalid(&format!("{target}.member"), message);
-        }
         if injection.target.workload.is_some() && hits != Hits::Messages {
             self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));
         }
@@ -189,7 +207,7 @@ impl Check<'_> {
         }
         match hits {
             _ if self.is_remote(injection.target) => self.remote(injection, &target, injection.target),
-            _ if hits.are_members() || injection.target.component.is_some() => self.members(injection),
+            _ if hits.are_members() || injection.target.is_outside_pods() => self.members(injection),
             Hits::Named if *injection.target != Target::default() => {
                 self.invalid(
                     &target,
@@ -234,7 +252,7 @@ impl Check<'_> {
         let name = selector.component.as_deref().unwrap_or_default();
         if !injection.what.affects_remote_components() {
             let message = format!("{kind} cannot target {name:?}, which has no pods or consensus group members");
-            let help = "use LoseNodes or Pause for an outage, Latency for a slowdown, Errors, Partition or Flush";
+            let help = "use Crash, LoseNodes, Pause, Slow, Errors, Flush or a network fault";
             return self.advise(Code::InvalidValue, format!("{path}.component"), message, help);
         }
         if *selector != (Target { component: selector.component.clone(), ..Target::default() }) {

@@ -4,17 +4,23 @@
 //! the run.
 
 use models::chaos::Hits;
+use models::component::database::failover::Failover;
 use models::component::database::replication::Replication;
 use models::requests::attribution::Kind;
 use models::spec::CallPolicy;
 use models::spec::Component;
-use models::spec::{Disruption, Prerequisite, Properties, ReplicationReach};
+use models::spec::{Disruption, Impact, Prerequisite, Properties, ReplicationReach};
 use sim_core::Distribution;
 
 use crate::inputs::Inputs;
 use crate::layout::{Caller, Layout, each_call};
 use crate::schema::{Fault, Scenario, Service, Step, Target, split_reference, walk};
 use crate::text::{Code, Problem};
+
+/// Up to this share of lost packets, TCP delivers heartbeats in time.
+const HARMLESS_LOSS: f64 = 0.05;
+/// Up to this drift, a lease lasts about as long as it should.
+const HARMLESS_DRIFT: f64 = 0.1;
 
 /// Returns a warning for each fault that can have no effect, or whose effect is only partly modelled. The scenario must
 /// be valid.
@@ -46,6 +52,10 @@ pub(super) fn by_fault(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Prob
             ));
         } else if let Some((name, help)) = check.unaffected_replication() {
             let message = format!("the effect of {kind} on the replication of {name} is not modelled");
+            problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
+        } else if let Some(name) = check.unaffected_leases() {
+            let message = format!("the effect of a drifting clock on the leases in {name:?} is not modelled");
+            let help = "change the store's `lease` by the same factor instead";
             problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
         } else if check.spares_waits(inputs) {
             let message = "Slow stretches only CPU time, but the target also waits, in its `Sleep` steps";
@@ -91,6 +101,9 @@ impl EffectCheck<'_> {
         if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
             return self.no_effect_on_component(name);
         }
+        if target.member.is_some() {
+            return None;
+        }
         // Do not warn about a fault that targets a sidecar: validation has already checked that it can affect that
         // sidecar.
         let is_named = |service: &Service| {
@@ -105,7 +118,8 @@ impl EffectCheck<'_> {
                 "it slows down `Sleep` steps, and the target has none",
                 "model disk I/O as a `Sleep` step, or use Slow",
             ),
-            Prerequisite::Work => (
+            Prerequisite::Cpu if self.is_cpu_observed() => return None,
+            Prerequisite::Work | Prerequisite::Cpu => (
                 !self.has_step(|step| {
                     matches!(step, Step::Work(_) | Step::RecordedWork)
                         || self.fault.whole && matches!(step, Step::Sleep(_))
@@ -142,6 +156,13 @@ impl EffectCheck<'_> {
         is_inert.then_some((reason, help))
     }
 
+    /// Whether the target's CPU usage matters to other pods, an autoscaler or an alert.
+    fn is_cpu_observed(&self) -> bool {
+        !self.scenario.nodes.is_empty()
+            || self.scenario.monitoring.is_some()
+            || self.any_service(|_, service| service.autoscaler != Service::default().autoscaler)
+    }
+
     fn no_effect_on_component(&self, name: &str) -> Option<(&'static str, &'static str)> {
         let uses = |steps: &Vec<Step>| self.scenario.uses(steps, name).next().is_some();
         let is_used = self.scenario.services.values().any(|service| service.endpoints.values().any(uses));
@@ -176,10 +197,26 @@ impl EffectCheck<'_> {
             surplus > 0.0
         };
         (self.scenario.calibration.is_some() || self.any_service(|_, own| own.endpoints.values().all(mostly_waits)))
-            && target.component.is_none()
+            && !target.is_outside_pods()
             && !self.fault.whole
             && self.has_step(|step| matches!(step, Step::Sleep(_)))
             && !self.scenario.faults.iter().any(slows_waits)
+    }
+
+    /// Finds a store with leases, if this fault makes the clocks of its members drift far.
+    fn unaffected_leases(&self) -> Option<&String> {
+        let Disruption::ClockSkew(skew) = &self.fault.what else { return None };
+        let name = self.fault.target.component.as_ref().filter(|_| skew.drift.fraction() > HARMLESS_DRIFT)?;
+
+        let elects = self
+            .scenario
+            .components
+            .values()
+            .any(|component| component.divides(1).is_some_and(|division| division.elected_by == Some(name)));
+        let locks = self.has_step(
+            |step| matches!(step, Step::Use(usage) if usage.of == *name && usage.to.as_deref() == Some("lock")),
+        );
+        (elects || locks).then_some(name)
     }
 
     /// Finds a connection pool to the target service, if this is a DNS or certificate fault. Pooled connections bypass
@@ -214,12 +251,34 @@ impl EffectCheck<'_> {
                 let selects = |side: &Target| {
                     let mut services = self.services(side).into_iter().map(|(_, service)| service);
                     side.workload.is_none()
-                        && side.component.is_none()
+&& !side.is_outside_pods()
                         && services.any(|host| self.scenario.keeps(host, name) && self.is_replicated(host, name, side))
                 };
-                (selects(target) && selects(from)).then_some("only Partition affects the messages between its replicas")
+                let help = if reaches == ReplicationReach::Nothing {
+    Some("only Latency, Loss, Reordering and Partition affect the messages between its replicas")
+} else {
+    self.may_cause_failover(component).then_some("its writes are delayed, but late heartbeats cause no failover; use Partition, or `Lease` failover")
+};
+help.filter(|_| selects(target) && selects(from))
             };
             help.map(|help| (format!("{name:?}"), help))
+        })
+    }
+
+    /// Whether the fault is severe enough for the real replicas of a database to take their leader for dead.
+    fn may_cause_failover(&self, component: &Component) -> bool {
+        let Component::Database(database) = component else { return false };
+        let Replication::Leader(leader) = &database.replication else { return false };
+        let timeout = match &leader.failover {
+            Failover::Raft(raft) => raft.0.election_timeout.0,
+            Failover::RedisCluster(cluster) => cluster.node_timeout,
+            _ => return false,
+        };
+
+        self.properties.impacts.iter().any(|impact| match impact {
+            Impact::Delay(seconds) => *seconds >= timeout.as_secs_f64() / 4.0,
+            Impact::PacketLoss(share) => *share > HARMLESS_LOSS,
+            _ => false,
         })
     }
 

@@ -77,8 +77,9 @@ impl Settings for Bandwidth {
 }
 
 impl Disrupt for Bandwidth {
-    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
-        world.chaos.disturb(
+    fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.disturb_network(
+            cx,
             injection,
             self.both_ways,
             Disturbance::Bandwidth { link: *self, free: Default::default() },

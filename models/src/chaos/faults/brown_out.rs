@@ -44,7 +44,7 @@ impl Settings for BrownOut {
 
     fn properties(&self) -> Properties {
         let impacts = [Impact::Slowdown(self.slow), Impact::Failures(Kind::Error, self.errors.fraction())];
-        Properties { fails_responses: true, ..Properties::causing(&impacts) }
+        Properties { fails_responses: true, extends_to_new_pods: true, ..Properties::causing(&impacts) }
     }
 }
 

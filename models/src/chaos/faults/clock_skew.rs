@@ -72,7 +72,11 @@ impl Settings for ClockSkew {
     }
 
     fn properties(&self) -> Properties {
-        Properties { needs: Some(Prerequisite::Clock), ..Properties::causing(&[Impact::Other]) }
+        Properties {
+            needs: Some(Prerequisite::Clock),
+            extends_to_new_pods: true,
+            ..Properties::causing(&[Impact::Other])
+        }
     }
 }
 

@@ -2,38 +2,41 @@
 //!
 //! For example, 50% models a stressor that competes equally with the service. If requests share cores, the stressor
 //! takes its percentage of the cores and of the CPU limit. Otherwise it slows each worker down.
-//!
-//! Not modelled: the stressor's own usage does not appear in CPU metrics.
+//! `service/stressor.rs` accounts for its usage.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, SettingsError, forward_check};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
 use crate::service::Effect;
 use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
 
-/// The stress is taken to leave at least this fraction of the CPU, which bounds the slowdown that analysis expects.
+/// The stress leaves at least this fraction of the CPU, because the scheduler starves no thread completely.
 const CPU_LEFT_MIN: f64 = 0.01;
 
 /// CPU stress: another process takes this percentage of the CPU, as in `CpuStress("50%")`.
 ///
-/// Limitations: only the target pods slow down, not their neighbours on the node. The stressor's own usage is not added
-/// to the CPU metrics.
+/// The stress counts in the container's CPU metrics, and competes with the other pods on its node. The container's CPU
+/// is the least of its `cores` (or else `workers`), its CPU limit and its node's cores.
+///
+/// Limitations: the service gets only the rest, and at least 1%. A real stressor of equal priority yields more to a
+/// service with many busy threads. A Raft member or a remote component slows down as with `Slow`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct CpuStress(pub Ratio);
 
+impl CpuStress {
+    fn share(self) -> f64 {
+        self.0.fraction().min(1.0 - CPU_LEFT_MIN)
+    }
+}
+
 impl Settings for CpuStress {
     fn validate(&self) -> Result<(), SettingsError> {
-        match self.0 > Ratio::ZERO && self.0 < Ratio::ONE {
-            true => Ok(()),
-            false => {
-                Err(SettingsError::new(format_args!("must be greater than 0% and less than 100%, found {}", self.0)))
-            }
-        }
+        check_share("", self.0)
     }
 
     forward_check!();
@@ -42,12 +45,21 @@ impl Settings for CpuStress {
         Hits::Pods
     }
 
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn properties(&self) -> Properties {
-        let factor = 1.0 / (1.0 - self.0.fraction()).max(CPU_LEFT_MIN);
+        let factor = 1.0 / (1.0 - self.share());
         Properties {
-            needs: Some(Prerequisite::Work),
+            needs: Some(Prerequisite::Cpu),
             slowdown: Some(Slowdown::Unstated),
             affects_containers: true,
+            extends_to_new_pods: true,
             ..Properties::causing(&[Impact::Slowdown(factor)])
         }
     }
@@ -55,6 +67,9 @@ impl Settings for CpuStress {
 
 impl Disrupt for CpuStress {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        world.apply_effect(cx, injection, Effect::Cpu(self.0.fraction()));
+        if injection.is_outside_pods {
+            return world.slow_servers(cx, injection, 1.0 / (1.0 - self.share()));
+        }
+        world.apply_effect(cx, injection, Effect::Cpu(self.share()));
     }
 }

@@ -6,16 +6,16 @@ use gameday_algorithms::raft::Loss;
 use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::consensus::MemberFault;
 use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Container kill: the target pods' processes exit immediately and are restarted in place.
 ///
-/// Limitations: a Raft member restarts at once. For a slow restart, use `LoseMembers` with `lasts`.
+/// A Raft member, a broker or a shared cache restarts after the fault's `lasts`, by default 1s. A cache is then empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Crash {}
@@ -29,20 +29,27 @@ impl Settings for Crash {
         Some("a crash is instantaneous and containers restart automatically; remove this field")
     }
 
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
     fn befalls_members(&self) -> bool {
         true
     }
 
     fn properties(&self) -> Properties {
-        Properties { affects_containers: true, ..Properties::causing(&[Impact::Outage]) }
+        Properties {
+            affects_containers: true,
+            default_restart: Some(SimDuration::from_secs(1)),
+            ..Properties::causing(&[Impact::Outage])
+        }
     }
 }
 
 impl Disrupt for Crash {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        if !injection.members.is_empty() {
-            world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Silence(Loss::Process));
-            world.clear_member_faults(cx, injection.id());
+        if injection.is_outside_pods {
+            return world.stop_servers(cx, injection, Loss::Process);
         }
         for &pod in injection.pods() {
             if let Some(container) = world.cluster.targeted_container(injection.fault(), pod) {

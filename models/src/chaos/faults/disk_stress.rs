@@ -40,6 +40,7 @@ impl Settings for DiskStress {
         Properties {
             needs: Some(Prerequisite::Sleep),
             slowdown: Some(Slowdown::Factor(self.0)),
+            extends_to_new_pods: true,
             ..Properties::causing(&[Impact::Slowdown(self.0)])
         }
     }

@@ -64,7 +64,7 @@ impl Settings for Latency {
         let mean = if self.delay.recordings().is_empty() { self.delay.mean(&Recordings::default()) } else { None };
         Properties {
             slowdown: Some(Slowdown::Unstated),
-            reaches: ReplicationReach::Raft,
+            reaches: ReplicationReach::Data,
             ..Properties::causing(&[Impact::Delay(mean.unwrap_or(f64::INFINITY))])
         }
     }
@@ -87,7 +87,6 @@ struct AddLatency {
 impl Disrupt for AddLatency {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Latency { delay: self.delay.clone(), share: self.share };
-        world.chaos.disturb(injection, self.both_ways, disturbance);
-        world.impair_members(cx);
+        world.disturb_network(cx, injection, self.both_ways, disturbance);
     }
 }

@@ -72,9 +72,9 @@ use super::Settings;
 open_strategies! {
     /// The type of fault to inject.
     ///
-    /// Limitations: a fault on pods does not affect pods that start later. `BrownOut` and network faults do, unless the
-    /// target selects a random subset. Network faults never affect kubelet probes. No fault corrupts the contents of
-    /// disks or caches, which are not simulated.
+    /// Limitations: a fault on pods affects pods that start later only with `new_pods: true`. `BrownOut` and network
+    /// faults always do, unless the target selects a random subset. No fault corrupts the contents of disks or caches,
+    /// which are not simulated.
     pub enum Disruption: Settings {
         /// Container kill: the target pods' processes exit immediately and are restarted in place.
         Crash(Crash),

@@ -50,7 +50,7 @@ impl Settings for Loss {
 
     fn properties(&self) -> Properties {
         Properties {
-            reaches: ReplicationReach::Raft,
+            reaches: ReplicationReach::Data,
             ..Properties::causing(&[Impact::PacketLoss(self.share.fraction())])
         }
     }
@@ -58,7 +58,6 @@ impl Settings for Loss {
 
 impl Disrupt for Loss {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        world.chaos.disturb(injection, self.both_ways, Disturbance::Loss(self.share.fraction()));
-        world.impair_members(cx);
+        world.disturb_network(cx, injection, self.both_ways, Disturbance::Loss(self.share.fraction()));
     }
 }

@@ -47,7 +47,6 @@ impl Settings for Partition {
 
 impl Disrupt for Partition {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        world.chaos.disturb(injection, !self.one_way, Disturbance::Partition);
-        world.partition_members(cx);
+        world.disturb_network(cx, injection, !self.one_way, Disturbance::Partition);
     }
 }

@@ -45,14 +45,13 @@ impl Settings for Reordering {
     }
 
     fn properties(&self) -> Properties {
-        Properties { reaches: ReplicationReach::Raft, ..Properties::causing(&[Impact::Delay(self.gap.as_secs_f64())]) }
+        Properties { reaches: ReplicationReach::Data, ..Properties::causing(&[Impact::Delay(self.gap.as_secs_f64())]) }
     }
 }
 
 impl Disrupt for Reordering {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Reordering { share: self.share.fraction(), gap: self.gap };
-        world.chaos.disturb(injection, self.both_ways, disturbance);
-        world.impair_members(cx);
+        world.disturb_network(cx, injection, self.both_ways, disturbance);
     }
 }

@@ -58,7 +58,11 @@ impl Settings for Script {
     }
 
     fn properties(&self) -> Properties {
-        Properties { fails_responses: true, ..Properties::causing(&[Impact::Failures(Kind::Error, 1.0)]) }
+        Properties {
+            fails_responses: true,
+            extends_to_new_pods: true,
+            ..Properties::causing(&[Impact::Failures(Kind::Error, 1.0)])
+        }
     }
 }
 

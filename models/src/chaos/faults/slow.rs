@@ -1,21 +1,27 @@
 //! Slowdown: work on the target pods takes longer, as with a noisy neighbour, CPU throttling or a debug build.
 //!
-//! Work that has already started keeps its speed. Pods that start later are unaffected.
+//! Work that has already started keeps its speed.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, forward_check};
+use sim_core::{Distribution, Recordings, SettingsError, SimDuration, forward_check};
 
+use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
+use crate::consensus::MemberFault;
 use crate::service::Effect;
 use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
 
+/// The time that a server without pods needs for one message.
+const MESSAGE_WORK: SimDuration = SimDuration::from_micros(200);
+
 /// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
 /// `Sleep` steps do too.
 ///
-/// Limitations: work that has already started keeps its speed.
+/// Limitations: work that has already started keeps its speed. A Raft member, a broker or a shared cache is taken to need
+/// 200us per message, plus a member's `sync`. That time grows by the factor, but such a server never saturates.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);
@@ -31,12 +37,21 @@ impl Settings for Slow {
         Hits::Pods
     }
 
+    fn affects_remote_components(&self) -> bool {
+        true
+    }
+
+    fn befalls_members(&self) -> bool {
+        true
+    }
+
     fn properties(&self) -> Properties {
         Properties {
             needs: Some(Prerequisite::Work),
             slowdown: Some(Slowdown::Factor(self.0)),
             affects_containers: true,
             keeps_connections_open: true,
+            extends_to_new_pods: true,
             ..Properties::causing(&[Impact::Slowdown(self.0)])
         }
     }
@@ -44,7 +59,19 @@ impl Settings for Slow {
 
 impl Disrupt for Slow {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        if injection.is_outside_pods {
+            return world.slow_servers(cx, injection, self.0);
+        }
         world.apply_effect(cx, injection, Effect::Slow(self.0));
+    }
+}
+
+impl World {
+    /// Slows the injection's Raft members or remote component down by `factor`.
+    pub(super) fn slow_servers(&mut self, cx: &mut Cx<'_, World>, injection: &Injection, factor: f64) {
+        let delay = Distribution::Constant(MESSAGE_WORK.scale(factor - 1.0)).sampler(&Recordings::default());
+        self.disturb_network(cx, injection, false, Disturbance::Latency { delay, share: 1.0 });
+        self.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Disk(factor));
     }
 }
 

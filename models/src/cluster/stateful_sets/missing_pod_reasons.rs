@@ -67,7 +67,7 @@ impl Cluster {
 
     fn stall_of(&self, pod: PodId) -> Option<StallReason> {
         let record = &self.pods[pod];
-        if record.node.is_some_and(|node| !self.nodes[node].alive) {
+        if record.node.is_some_and(|node| !self.nodes[node].is_in_contact()) {
             return Some(StallReason::NodeUnreachable);
         }
         let (volume, claim) = self.claim(pod)?;

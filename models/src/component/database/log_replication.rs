@@ -120,6 +120,10 @@ struct Replica {
     silent_since: Time,
     /// The one-way network delay from the leader.
     delay: SimDuration,
+    /// What faults add to the next write, and to its acknowledgement.
+    added: [SimDuration; 2],
+    /// What faults have added to the acknowledgements of the pending writes.
+    late_acknowledgements: BTreeMap<Position, SimDuration>,
     /// The factor by which applying a write is slower than usual.
     slowness: f64,
     /// The position up to which all writes are received and applied, and are no longer tracked individually.
@@ -147,9 +151,20 @@ impl Replica {
     /// Sends the next write to the replica. The write leaves the leader at time `at`.
     fn send(&mut self, at: Time, apply: SimDuration) {
         let (last_received, last_applied) = self.pending.back().copied().unwrap_or_default();
-        let received = (at + self.delay).max(last_received).max(self.synced_at);
+        let received = (at + self.delay + self.added[0]).max(last_received).max(self.synced_at);
         let applied = received.max(last_applied) + apply.scale(self.slowness);
         self.pending.push_back((received, applied));
+
+        if self.added[1] > SimDuration::ZERO {
+            self.late_acknowledgements.insert(self.sent(), self.added[1]);
+        } else if !self.late_acknowledgements.is_empty() {
+            self.late_acknowledgements.remove(&self.sent());
+        }
+    }
+
+    /// The time that the acknowledgement of a pending write takes to reach the leader.
+    fn return_delay(&self, position: Position) -> SimDuration {
+        self.delay + self.late_acknowledgements.get(&position).copied().unwrap_or_default()
     }
 
     /// The time at which the replica's acknowledgement of a write reaches the leader, or `None` if that is not known
@@ -160,7 +175,7 @@ impl Replica {
         let has = if commit == Commit::Applied { applied } else { received };
         // An acknowledgement that would arrive after the replica became unresponsive is lost.
         let heard = if self.state == State::Up { Time::MAX } else { self.silent_since };
-        (has < Time::MAX).then(|| has + self.delay).filter(|at| *at <= heard)
+        (has < Time::MAX).then(|| has + self.return_delay(position)).filter(|at| *at <= heard)
     }
 }
 
@@ -238,6 +253,8 @@ impl ShardReplicas {
             state: State::Up,
             silent_since: Time::ZERO,
             delay: SimDuration::ZERO,
+            added: [SimDuration::ZERO; 2],
+            late_acknowledgements: BTreeMap::new(),
             slowness: 1.0,
             settled: self.last(),
             pending: VecDeque::new(),
@@ -268,6 +285,14 @@ impl ShardReplicas {
     pub fn place(&mut self, id: CopyId, delay: SimDuration, slowness: f64) {
         if let Some(copy) = &mut self.copies[id.index()] {
             (copy.delay, copy.slowness) = (delay, slowness);
+        }
+    }
+
+    /// Sets what faults add to the next writes that are sent to a replica, and to their acknowledgements. A connection
+    /// that is silent for too long is replaced.
+    pub(super) fn set_added_delays(&mut self, id: CopyId, added: [SimDuration; 2]) {
+        if let Some(copy) = &mut self.copies[id.index()] {
+            copy.added = added.map(|duration| duration.min(SILENCE_MAX));
         }
     }
 
@@ -591,10 +616,12 @@ impl ShardReplicas {
         let mut all = self.last();
         for (id, copy) in self.copies.iter_mut().enumerate() {
             let Some(copy) = copy.as_mut().filter(|_| leader != Some(CopyId::from_index(id))) else { continue };
-            while copy.pending.front().is_some_and(|(_, applied)| *applied < Time::MAX && *applied + copy.delay <= now)
-            {
+            while copy.pending.front().is_some_and(|(_, applied)| {
+                *applied < Time::MAX && *applied + copy.return_delay(copy.settled + 1) <= now
+            }) {
                 copy.pending.pop_front();
                 copy.settled += 1;
+                copy.late_acknowledgements.remove(&copy.settled);
             }
             all = all.min(copy.settled);
         }

@@ -51,7 +51,11 @@ impl Data {
     fn delay_to_leader(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> SimDuration {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         match replication.answers(env.now, members, true) {
-            EligibleReplicas::Only(leader) => env.travel(env.place(from), env.place(leader)),
+            EligibleReplicas::Only(leader) => {
+                let rng = sim_core::RequestRng::new(env.identity(leader)).branch(env.now.as_nanos());
+                let [there, back] = env.added_delays(env.message_delays(), (from, leader), SimDuration::MAX, rng);
+                env.travel(env.place(from), env.place(leader)) + (there + back) / 2
+            }
             // Without a single leader, use the nearest member as an estimate.
             _ => members
                 .iter()

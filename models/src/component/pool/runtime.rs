@@ -9,6 +9,7 @@ use sim_core::{Draw, EventHandle, RequestRng, SimDuration, Time};
 
 use super::state::Act;
 use super::{Event, Rules};
+use crate::chaos::Side;
 use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
 use crate::requests::attribution::Kind;
 use crate::requests::workload::RequestClient;
@@ -266,10 +267,14 @@ impl<R: Rules> Pool<R> {
         let to = self.choose(env, common).ok_or(Kind::NoBackend)?;
         // Check connectivity from the owning replica. A shared pool has no owner: it runs in its own process, which
         // network faults cannot target.
-        let is_reachable = env.are_connected(self.owner, to);
+        let added = self.owner.map_or(SimDuration::ZERO, |owner| {
+            let rng = RequestRng::new(env.identity(owner)).branch(env.now.as_nanos());
+            env.message_delays().round_trips(common.config.round_trips, Side::Replica(owner), Side::Replica(to), rng)
+        });
+        let is_reachable = env.are_connected(self.owner, to) && added <= common.config.connect_timeout;
         let round_trip = env.travel(env.place(self.at), env.place(to)) * 2;
         let delay = if is_reachable {
-            round_trip * u64::from(common.config.round_trips)
+            round_trip * u64::from(common.config.round_trips) + added
         } else {
             common.config.connect_timeout
         };

@@ -21,9 +21,10 @@ use std::collections::{BTreeMap, VecDeque};
 use gameday_algorithms::ids::{ReplicaId, TaskId};
 use gameday_algorithms::raft::{Input, MemberId};
 use sim_core::rng::{Draw, hash_words};
-use sim_core::{EventHandle, Time};
+use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
+use crate::chaos::{Side, Transmission};
 use crate::component::{AccessContext, Env};
 
 /// A hash salt that separates election keys from request keys.
@@ -159,8 +160,8 @@ impl StoreState {
     pub(super) fn check_lease(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Claim { client, holder, .. } = self.locks.claims[&id];
         let is_awake = holder == Holder::Alive && !env.is_paused(client.replica);
-        let is_renewed = is_awake && self.reaches_leader(env, client.replica);
         let lease = self.settings.lease;
+        let is_renewed = is_awake && self.delay_to_leader(env, client.replica) < lease / 3;
         let claim = self.locks.claims.get_mut(&id).expect("the claim is active");
         if is_renewed || self.group.leader().is_none() {
             claim.until = env.now + lease;
@@ -183,13 +184,24 @@ impl StoreState {
         }
     }
 
-    /// Whether a replica can reach the Raft leader, directly or through a member that forwards its requests.
-    fn reaches_leader(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
+    /// Draws how much the network delays a replica's exchange with the Raft leader, through the nearest member that can
+    /// forward it. `SimDuration::MAX` if there is none.
+    fn delay_to_leader(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> SimDuration {
         let group = &self.group;
-        let Some(leader) = group.leader() else { return false };
-        let forwards = |id: MemberId| id == leader || (group.reaches(id, leader) && group.reaches(leader, id));
-        let reaches = |id: MemberId| group.is_up(id) && env.reaches(replica, id, group.place(id));
-        group.ids().any(|id| forwards(id) && reaches(id))
+        let Some(leader) = group.leader() else { return SimDuration::MAX };
+        let usable = group.ids().filter(|&id| {
+            let forwards = id == leader || (group.reaches(id, leader) && group.reaches(leader, id));
+            forwards && group.is_up(id) && !group.is_paused(id) && env.reaches(replica, id, group.place(id))
+        });
+        let Some(member) = usable.min_by_key(|id| env.travel(env.place(replica), group.place(*id))) else {
+            return SimDuration::MAX;
+        };
+
+        let delays = env.message_delays();
+        let rng = RequestRng::new(self.losses.next_u64());
+        let [near, far] = [member, leader].map(|id| env.member_side(id, group.place(id)));
+        delays.round_trips(1, Side::Replica(replica), near, rng)
+            + delays.round_trips(u32::from(member != leader), near, far, rng.branch(1))
     }
 
     /// Releases a task's lock after the task has finished or abandoned the steps that the lock protects.
@@ -206,7 +218,17 @@ impl StoreState {
         let Some(claim) = self.locks.claims.get_mut(&id).filter(|claim| claim.holder == Holder::Alive) else { return };
         claim.holder = Holder::Left;
         let leader = self.group.leader().unwrap_or(MemberId(0));
-        let delay = env.travel(env.place(claim.client.replica), self.group.place(leader));
+        let replica = claim.client.replica;
+        let place = self.group.place(leader);
+        let travel = env.travel(env.place(replica), place);
+
+        let message = Transmission::new(
+            Side::Replica(replica),
+            env.member_side(leader, place),
+            travel * 2,
+            self.losses.branch(id),
+        );
+        let delay = travel + env.message_delays().one_way(&message).unwrap_or(self.settings.lease);
         env.after(delay, id * KINDS + LEAVES);
     }
 

@@ -1,16 +1,16 @@
 //! The store component: a key-value store replicated with Raft, modelled on etcd.
 //!
 //! ```text
-//! client ──▶ the nearest reachable member ──▶ the leader ──▶ persisted on a quorum
+//! client ──▶ the member of its choice     ──▶ the leader ──▶ persisted on a quorum
 //!    ▲                   │                                             │
 //!    └─── response ──────┴─────── applied on the contacted member ◀────┘
 //! ```
 //!
-//! A write completes when the contacted member has applied it. Until then, the client retries whenever that member
-//! dies, is partitioned or learns of a new leader. Commands are numbered, so one that appears twice in the log takes
-//! effect once (Ongaro's dissertation, section 6.3). This goes beyond etcd, where a write to a failed leader times out
-//! after 7 s and the client must decide whether a retry is safe. Reads follow the group's `reads` setting, except that
-//! `peek` returns the member's local state immediately (etcd's serializable reads).
+//! A write completes when the contacted member has applied it. As in etcd, it waits while that member knows no leader,
+//! and times out if it is lost on the way or with its leader. With `retry_writes`, the client repeats it whenever the
+//! member dies, is partitioned or learns of a new leader. Commands are numbered, so one that appears twice in the log
+//! takes effect once (Ongaro's dissertation, section 6.3). Reads follow the group's `reads` setting, except that `peek`
+//! returns the member's local state immediately (etcd's serializable reads).
 //!
 //! A member that waits for its disk sends and applies nothing (`raft/blocking_disk_sync.rs`), so a slow disk on the leader delays
 //! every operation and can cause an election. The writes that such a leader accepted are not retried, and time out.
@@ -20,83 +20,29 @@
 //! Not modelled: member capacity, value sizes, range queries, transactions and watches. Messages between clients and
 //! members have no jitter.
 
+mod clients;
 mod linearizability;
 mod lock;
+mod settings;
+mod snapshots;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::raft::check::Rule;
-use gameday_algorithms::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
-use gameday_algorithms::support::validation::refuse;
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
-use sim_core::harm::Harm;
-use sim_core::metric_value::Better;
+use gameday_algorithms::raft::{Index, Input, MemberId, Members, Output, Payload, Role, Term};
 use sim_core::rng::{Draw, RequestRng};
-use sim_core::strategy::CandidateChange;
-use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check, metric};
+use sim_core::{EventHandle, SimDuration, Time};
 
+use self::clients::Transit;
 use self::linearizability::{Histories, OperationResult};
 use self::lock::Locks;
-use super::{
-    AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
-};
-use crate::consensus::{ConsensusGroup, RaftGroup};
-
-/// A key-value store replicated with Raft, modelled on etcd 3.4.
-///
-/// Limitations: a store has unlimited capacity. Value sizes, range queries, transactions and watches are not modelled.
-/// After a leader fails, a client retries its write safely, unless the leader is paused or waits for its disk. In
-/// etcd, the write always times out after 7s, and the application must decide whether to retry. Among equally near
-/// members, a client avoids one that is stalled on its disk, whereas etcd clients use round robin.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Store {
-    /// The Raft group that replicates the store. Default: 3 members.
-    pub group: RaftGroup,
-    /// How a follower handles a write. Default: `Forward`.
-    pub at_follower: AtFollower,
-    /// How long a client waits for a response before it fails with a timeout, at least 1ms. Default: 7s, as in etcd.
-    pub timeout: SimDuration,
-    /// Lease TTL: how long a holder keeps a lock without renewing it, at least 1s. Default: 60s, as for etcd sessions.
-    pub lease: SimDuration,
-    /// Whether to check Raft's safety properties and the linearizability of client operations. A violation fails
-    /// the run, and is counted in the `violations` metric. Default: false.
-    pub check: bool,
-    /// Whether a member stops sending heartbeats and entries, applying writes and serving reads while it waits for a
-    /// disk sync of more than 1ms. A slow disk on the leader then delays every operation, and causes an election if a
-    /// sync outlasts the election timeout. With false, syncs run in the background. Default: true, as in etcd 3.4.
-    #[serde(skip_serializing_if = "Clone::clone")]
-    #[schemars(extend("default" = true))]
-    pub blocking_sync: bool,
-}
-
-/// How a follower of a store handles a write.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum AtFollower {
-    /// Forwards the write to the leader, and responds once it has applied it, as etcd does.
-    #[default]
-    Forward,
-    /// Redirects the client to the leader.
-    Refuse,
-}
-
-impl Default for Store {
-    fn default() -> Store {
-        let group = RaftGroup::default();
-        let at_follower = AtFollower::default();
-        Store {
-            group,
-            at_follower,
-            timeout: SimDuration::from_secs(7),
-            lease: SimDuration::from_secs(60),
-            check: false,
-            blocking_sync: true,
-        }
-    }
-}
+pub use self::settings::{AtFollower, Store};
+use self::snapshots::Snapshots;
+use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
+use crate::consensus::ConsensusGroup;
+use crate::requests::attribution::Mechanism;
 
 const GET: u8 = 0;
 const PUT: u8 = 1;
@@ -114,102 +60,6 @@ const EXPIRED: u8 = 7;
 const OVERRUN: u8 = 8;
 const VIOLATIONS: u8 = 9;
 
-const READINGS: [Reading; 10] = [
-    Reading { name: "get", kind: Kind::Span, better: Better::Lower },
-    Reading { name: "put", kind: Kind::Span, better: Better::Lower },
-    Reading { name: "peek", kind: Kind::Span, better: Better::Lower },
-    Reading { name: "lock", kind: Kind::Span, better: Better::Lower },
-    // Reads that missed a write acknowledged before they started.
-    Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
-    Reading { name: "committed", kind: Kind::Count("writes"), better: Better::Neither },
-    Reading { name: "gave_up", kind: Kind::Count("requests"), better: Better::Lower },
-    Reading { name: "expired", kind: Kind::Count("leases"), better: Better::Lower },
-    // Lock holders that were still working after they had lost their lock.
-    Reading { name: "overrun", kind: Kind::Count("holders"), better: Better::Lower },
-    // Violations of Raft safety or linearizability. Reported only if `check` is enabled.
-    Reading { name: "violations", kind: Kind::Count("promises"), better: Better::Lower },
-];
-
-impl Settings for Store {
-    fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.timeout < TIMEOUT_MIN, "timeout", "must be at least {TIMEOUT_MIN}");
-        refuse!(self.lease < LEASE_MIN, "lease", "must be at least {LEASE_MIN}");
-        Ok(())
-    }
-
-    forward_check!();
-
-    fn levers(&self) -> Vec<CandidateChange> {
-        let more = self.group.members.saturating_add(2);
-        let soon = SimDuration::from_secs(1).min(self.timeout / 2);
-        let lease = self.lease / 3;
-        let mut changes = vec![
-            CandidateChange::new("group.members", more, format!("{more} members")),
-            CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
-            CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
-        ];
-        // Suggest an election timeout of three to six heartbeat intervals, so that one lost heartbeat does not cause an
-        // election.
-        let least = self.group.raft.heartbeat * 3;
-        let most = self.group.raft.heartbeat * 6;
-        if least < self.group.raft.election_timeout.0 {
-            let about = format!("an election timeout of {least} to {most}");
-            changes.push(CandidateChange::new(
-                "group.raft.election_timeout",
-                format!("(\"{least}\", \"{most}\")"),
-                about,
-            ));
-        }
-        changes
-    }
-
-    fn uses(&self) -> &'static [Use] {
-        const { &[Use::step("get"), Use::step("put"), Use::step("peek"), Use::around("lock")] }
-    }
-
-    fn readings(&self) -> &'static [Reading] {
-        const ALWAYS: usize = READINGS.len() - 1;
-        const { &READINGS }.split_at(if self.check { READINGS.len() } else { ALWAYS }).0
-    }
-
-    fn harms(&self) -> Vec<HarmSignal> {
-        vec![HarmSignal::rate(Harm::StaleReads, &[metric::STALE], &["get", "peek"])]
-    }
-
-    fn group(&self) -> Option<&RaftGroup> {
-        Some(&self.group)
-    }
-
-    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
-        let mut group_settings = context.council.expect("a store has members");
-        group_settings.checked = self.check;
-        let mut group = ConsensusGroup::new(&group_settings, context.seed);
-        if self.blocking_sync {
-            group.block_on_sync();
-        }
-        let reached: Vec<Index> = group.ids().map(|id| group.member(id).applied()).collect();
-        Box::new(StoreState {
-            settings: self.clone(),
-            known: vec![(None, 0); reached.len()],
-            applied: reached.iter().copied().max().unwrap_or(0),
-            reached,
-            group,
-            operations: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            abandoned: BTreeSet::new(),
-            last_id: 0,
-            acknowledged: BTreeMap::new(),
-            locks: Locks::default(),
-            phases: RequestRng::new(context.seed.stream("leases").next_u64()),
-            losses: RequestRng::new(context.seed.stream("packet loss").next_u64()),
-            electorates: context.electorates,
-            histories: self.check.then(Histories::default),
-            is_broken: false,
-            liveness_deadline: None,
-        })
-    }
-}
-
 /// A running store: its Raft group and the operations of its clients.
 #[derive(Clone)]
 struct StoreState {
@@ -221,6 +71,8 @@ struct StoreState {
     reached: Vec<Index>,
     /// The last entry that any member has applied.
     applied: Index,
+    /// The members that have restored a snapshot, and still lack much of the log after it.
+    catching_up: Members,
     /// The pending operations, including abandoned writes that may still take effect.
     operations: BTreeMap<u64, Operation>,
     /// The id of the operation that each task is waiting for.
@@ -234,7 +86,7 @@ struct StoreState {
     /// The random stream that staggers the initial leases. For each service's initial leader, it draws the time since
     /// the last lease renewal.
     phases: RequestRng,
-    /// The random stream for `network.loss` between clients and members.
+    /// The random stream for the network between clients and members.
     losses: RequestRng,
     /// The services that elect their leader with a lock in this store.
     electorates: Vec<ServiceId>,
@@ -265,6 +117,13 @@ struct Operation {
     stage: Stage,
     /// The timer of the message in flight: the request, the command forwarded to the leader, or the response.
     message: Option<EventHandle>,
+    /// When the current request or response was first sent, and what becomes of its latest transmission.
+    sent: Time,
+    transit: Transit,
+    /// Whether a member has proposed or forwarded the command, so that it may take effect.
+    is_submitted: bool,
+    /// The former leader that holds the forwarded command until it knows its successor.
+    held_by: Option<MemberId>,
     /// The highest log index at which a leader has appended the command; 0 if none has.
     log_index: Index,
     /// The leader that last accepted the command.
@@ -304,22 +163,47 @@ const KINDS: u64 = 8;
 /// How long a client waits before it tries another member after getting no response (etcd's `backoffWaitBetween`).
 const PAUSE: SimDuration = SimDuration::from_millis(25);
 
-/// The smallest allowed value of the `timeout` setting.
-const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
-
 /// The minimum time that a replica waits before it repeats its request to become its service's leader.
 const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
-
-/// The smallest allowed value of the `lease` setting.
-const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// The liveness check requires a leader within this many election timeouts after the last fault ends.
 const LIVENESS_TIMEOUTS: u64 = 20;
 
-/// Members take a snapshot each time they have applied this many entries, as in etcd.
-const SNAPSHOT_EVERY: Index = 10_000;
-
 impl StoreState {
+    fn new(settings: &Store, context: BuildContext) -> StoreState {
+        let mut group_settings = context.council.expect("a store has members");
+        group_settings.checked = settings.check;
+        let mut group = ConsensusGroup::new(&group_settings, context.seed);
+        if settings.blocking_sync {
+            group.block_on_sync();
+        }
+        if let Some(Snapshots { size, send_per_second, restore_per_second, .. }) = settings.snapshots {
+            group.load_state(size.count(), send_per_second.count() as f64, restore_per_second.count() as f64);
+        }
+
+        let reached: Vec<Index> = group.ids().map(|id| group.member(id).applied()).collect();
+        StoreState {
+            catching_up: Members::NONE,
+            settings: settings.clone(),
+            known: vec![(None, 0); reached.len()],
+            applied: reached.iter().copied().max().unwrap_or(0),
+            reached,
+            group,
+            operations: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            abandoned: BTreeSet::new(),
+            last_id: 0,
+            acknowledged: BTreeMap::new(),
+            locks: Locks::default(),
+            phases: RequestRng::new(context.seed.stream("leases").next_u64()),
+            losses: RequestRng::new(context.seed.stream("packet loss").next_u64()),
+            electorates: context.electorates,
+            histories: settings.check.then(Histories::default),
+            is_broken: false,
+            liveness_deadline: None,
+        }
+    }
+
     /// Starts an operation now.
     fn call(&mut self, env: &mut Env<'_, '_>, client: Client) {
         self.call_after(env, client, SimDuration::ZERO);
@@ -340,6 +224,10 @@ impl StoreState {
             member: None,
             stage: Stage::Sending,
             message: None,
+            sent: env.now,
+            transit: Transit::Arrives,
+            is_submitted: false,
+            held_by: None,
             log_index: 0,
             accepted_by: None,
             entry: None,
@@ -353,34 +241,7 @@ impl StoreState {
         if let Some(histories) = self.histories.as_mut().filter(|_| matches!(client.does, GET | PUT)) {
             histories.called(id, client.key);
         }
-        self.send_to_nearest(env, id, delay);
-    }
-
-    /// Sends an operation to the nearest reachable member after a delay. Among equally near members, one that is
-    /// stalled on its disk is chosen last.
-    fn send_to_nearest(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
-        let replica = self.operations[&id].client.replica;
-        let from = env.place(replica);
-        let group = &self.group;
-        let is_available =
-            |member: &MemberId| group.is_up(*member) && env.reaches(replica, *member, group.place(*member));
-        let rank = |member: &MemberId| (env.travel(from, group.place(*member)), group.is_stalled(*member));
-        let nearest = group.ids().filter(is_available).min_by_key(rank);
-        self.send_to(env, id, nearest, after);
-    }
-
-    /// Sends an operation to `member` after a delay.
-    fn send_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
-        let operation = self.operations.get_mut(&id).expect("the operation is pending");
-        if let Some(timer) = operation.message.take() {
-            env.cancel(timer);
-        }
-        (operation.member, operation.stage) = (member, Stage::Sending);
-        operation.message = member.map(|member| {
-            let delay =
-                env.travel_with_loss(env.place(operation.client.replica), self.group.place(member), &mut self.losses);
-            env.after(after + delay, id * KINDS + ARRIVES)
-        });
+        self.send(env, id, delay);
     }
 
     /// Handles the arrival of a request at its member.
@@ -388,7 +249,7 @@ impl StoreState {
         let operation = self.operations.get_mut(&id).expect("the operation is pending");
         let member = operation.member.expect("the operation was sent to a member");
         if !self.group.is_up(member) {
-            return self.send_to_nearest(env, id, PAUSE);
+            return self.send(env, id, PAUSE);
         }
         operation.stage = Stage::Processing;
         self.start_operation(env, id);
@@ -402,10 +263,11 @@ impl StoreState {
         let leader = self.group.member(member).leader();
         let hangs = |id: MemberId| self.group.is_stalled(id) || self.group.is_paused(id);
         match client.does {
-            _ if self.group.is_paused(member) => {}
+            _ if self.group.is_paused(member) => env.note_mechanism(Mechanism::PausedMember),
             PEEK => self.respond(env, id),
             GET => self.group.step(member, Input::Read(id)),
             _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.respond(env, id),
+            _ if !self.is_repeatable(operation) => {}
             // Do not retry a write that a leader accepted before it stalled or paused. That leader is still
             // connected, so nothing signals the failure.
             _ if accepted_by.is_some_and(|by| hangs(by) && self.group.reaches(member, by)) => {}
@@ -422,6 +284,7 @@ impl StoreState {
         let operation = self.operations.get_mut(&id).expect("the operation is pending");
         operation.log_index = last.max(operation.log_index);
         operation.accepted_by = Some(leader);
+        operation.is_submitted = true;
     }
 
     fn leads(&self, member: MemberId) -> bool {
@@ -435,7 +298,9 @@ impl StoreState {
         let operation = self.operations.get_mut(&id).expect("the operation is pending");
         let home = env.place(operation.client.replica);
         let is_reached = env.reaches(operation.client.replica, leader, there);
+        operation.is_submitted |= self.settings.at_follower == AtFollower::Forward;
         match self.settings.at_follower {
+            AtFollower::Forward if !self.group.forwards_freely(member, leader) => self.forwarded(id),
             AtFollower::Forward => {
                 if let Some(timer) =
                     operation.message.replace(env.after(env.travel(here, there), id * KINDS + FORWARDED))
@@ -461,8 +326,28 @@ impl StoreState {
         if self.group.is_paused(leader) {
             operation.accepted_by = Some(leader);
         }
-        if self.group.forward(member, leader, id) && self.leads(leader) {
-            self.propose(leader, id);
+        if self.group.forwards_freely(member, leader) {
+            self.relay(leader, id);
+        } else {
+            self.group.forward(member, leader, id);
+        }
+    }
+
+    /// Handles a forwarded write on `member`, which passes it on if it no longer leads.
+    fn relay(&mut self, member: MemberId, id: u64) {
+        let Some(operation) = self.operations.get_mut(&id).filter(|operation| operation.stage == Stage::Processing)
+        else {
+            return;
+        };
+        operation.held_by = None;
+
+        match self.group.member(member).leader() {
+            Some(leader) if leader == member => self.propose(leader, id),
+            _ if self.settings.retry_writes || !self.group.is_up(member) => {}
+            // A leader that resumes appends the writes that have waited for it, before it learns of its successor.
+            _ if operation.accepted_by == Some(member) => {}
+            Some(leader) => self.group.forward(member, leader, id),
+            None => operation.held_by = Some(member),
         }
     }
 
@@ -482,19 +367,16 @@ impl StoreState {
             env.emit(STALE, u64::from(state < operation.due));
             operation.seen = state;
         }
-        let delay =
-            env.travel_with_loss(self.group.place(member), env.place(operation.client.replica), &mut self.losses);
-        if let Some(timer) = operation.message.replace(env.after(delay, id * KINDS + RETURNS)) {
-            env.cancel(timer);
-        }
+        operation.sent = env.now;
+        operation.transmit(env, id, (&self.group, &mut self.losses), SimDuration::ZERO);
     }
 
     /// Delivers a response to its client, which retries if it can no longer reach the member.
     fn deliver_response(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Operation { client, since, timeout_timer, member, entry, seen, .. } = self.operations[&id];
         let member = member.expect("a member has responded");
-        if !env.reaches(client.replica, member, self.group.place(member)) {
-            return self.send_to_nearest(env, id, PAUSE);
+        if !env.reaches(client.replica, member, self.group.place(member)) && self.is_repeatable(&self.operations[&id]) {
+            return self.send(env, id, PAUSE);
         }
         let now = env.now;
         env.cancel(timeout_timer);
@@ -523,6 +405,19 @@ impl StoreState {
             }
         }
         env.resume(task, Admission::PassOver);
+    }
+
+    /// Ends an operation with an error. A replica that campaigns tries again.
+    fn fail(&mut self, env: &mut Env<'_, '_>, id: u64, outcome: Outcome) {
+        let Operation { client, since, .. } = self.operations[&id];
+        self.give_up(env, id);
+
+        if let Some(task) = client.task {
+            env.emit(GAVE_UP, 1);
+            env.resume(task, Admission::Fail(outcome));
+        } else {
+            self.call_after(env, client, CAMPAIGN_MIN.saturating_sub(env.now.since(since)));
+        }
     }
 
     /// Abandons an operation. An abandoned write may still take effect.
@@ -554,14 +449,11 @@ impl StoreState {
 
     /// Applies a member's committed entries up to `index`.
     fn apply(&mut self, env: &mut Env<'_, '_>, member: MemberId, index: Index) {
-        let log = self.group.member(member).log();
-        let command = |entry: Index| match log.get(entry)?.payload {
-            Payload::Command(command) => Some((entry, command)),
-            _ => None,
-        };
-        let commands: Vec<(Index, u64)> = (self.reached[member.index()] + 1..=index).filter_map(command).collect();
+        let first = self.reached[member.index()] + 1;
         self.reached[member.index()] = index.max(self.reached[member.index()]);
-        for (entry, command) in commands {
+        for entry in first..=index {
+            let payload = self.group.member(member).log().get(entry).map(|entry| entry.payload);
+            let Some(Payload::Command(command)) = payload else { continue };
             let id = command / 2;
             let is_end = command % 2 == 1;
             if entry > self.applied {
@@ -578,9 +470,10 @@ impl StoreState {
             self.operations.remove(&id);
         }
         self.group.step(member, Input::Applied(index));
-        if index / SNAPSHOT_EVERY > self.group.member(member).log().snapshot().last.index / SNAPSHOT_EVERY {
-            self.group.step(member, Input::Compact { index, state: index, bytes: 1 });
+        if self.applied - index <= self.settings.group.raft.trailing {
+            self.catching_up = self.catching_up.without(member);
         }
+        self.compact(member, index);
     }
 
     /// Executes a command when the first member applies it. Duplicates in the log are ignored.
@@ -613,6 +506,9 @@ impl StoreState {
                 match output {
                     Output::Apply(index) => self.apply(env, member, index),
                     Output::Restore(snapshot) => {
+                        if snapshot.last.index > self.reached[member.index()] {
+                            self.note_restored(env, member, snapshot.last.index);
+                        }
                         // Reset the applied index if the log is empty: the member started with an empty disk, so it has
                         // no state either.
                         let is_new = self.group.member(member).log().last_index() == 0;
@@ -629,30 +525,38 @@ impl StoreState {
                 }
             }
             if let Some((leader, id)) = self.group.next_forwarded() {
-                let is_awaited = self.operations.get(&id).is_some_and(|operation| operation.stage == Stage::Processing);
-                if is_awaited && self.leads(leader) {
-                    self.propose(leader, id);
-                }
-                continue;
-            }
-            // A paused member counts as knowing no leader, so that its operations start when it resumes.
-            let knows = |id: MemberId| {
-                let member = self.group.member(id);
-                (member.leader().filter(|_| !self.group.is_paused(id)), member.term())
-            };
-            let informed: Vec<MemberId> =
-                self.group.ids().filter(|id| knows(*id) != self.known[id.index()] && knows(*id).0.is_some()).collect();
-            self.known = self.group.ids().map(knows).collect();
-            if informed.is_empty() {
+                self.relay(leader, id);
+            } else if !self.resume_operations(env) {
                 return;
             }
-            let is_informed = |operation: &Operation| {
-                operation.stage == Stage::Processing && operation.member.is_some_and(|id| informed.contains(&id))
-            };
-            let waiting = self.operations.iter().filter(|(_, operation)| is_informed(operation)).map(|(id, _)| *id);
-            let waiting: Vec<u64> = waiting.collect();
-            waiting.into_iter().for_each(|id| self.start_operation(env, id));
         }
+    }
+
+    /// Continues the operations that wait at members that have learnt of a new leader. Returns false if none has.
+    fn resume_operations(&mut self, env: &mut Env<'_, '_>) -> bool {
+        let mut informed = Members::NONE;
+        for (id, known) in self.group.ids().zip(&mut self.known) {
+            // A paused member counts as knowing no leader, so that its operations start when it resumes.
+            let member = self.group.member(id);
+            let current = (member.leader().filter(|_| !self.group.is_paused(id)), member.term());
+            if std::mem::replace(known, current) != current && current.0.is_some() {
+                informed = informed.with(id);
+            }
+        }
+        if informed.is_empty() {
+            return false;
+        }
+
+        let processing = self.operations.iter().filter(|(_, operation)| operation.stage == Stage::Processing);
+        for id in Vec::from_iter(processing.map(|(id, _)| *id)) {
+            let Operation { member, held_by, .. } = self.operations[&id];
+            if let Some(holder) = held_by.filter(|member| informed.contains(*member)) {
+                self.relay(holder, id);
+            } else if member.is_some_and(|member| informed.contains(member)) {
+                self.start_operation(env, id);
+            }
+        }
+        true
     }
 
     /// Reports a liveness violation if there is still no leader by `liveness_deadline`.
@@ -662,19 +566,6 @@ impl StoreState {
             let checks = self.group.checks().expect("Raft checks are enabled");
             checks.report(now, Rule::Liveness, || "no leader although no fault is active".to_owned());
         }
-    }
-
-    /// Finds the operations whose clients cannot reach their current member, and resends them to another member.
-    fn fail_over_clients(&mut self, env: &mut Env<'_, '_>) {
-        let group = &self.group;
-        let is_cut_off = |operation: &Operation| {
-            let reaches = |id: MemberId| group.is_up(id) && env.reaches(operation.client.replica, id, group.place(id));
-            let asks = matches!(operation.stage, Stage::Sending | Stage::Processing);
-            asks && !operation.member.is_some_and(reaches)
-        };
-        let cut_off = self.operations.iter().filter(|(_, operation)| is_cut_off(operation)).map(|(id, _)| *id);
-        let cut_off: Vec<u64> = cut_off.collect();
-        cut_off.into_iter().for_each(|id| self.send_to_nearest(env, id, SimDuration::ZERO));
     }
 
     /// Processes the Raft group's pending work, reports leader changes and violations, and schedules its next event.
@@ -728,27 +619,21 @@ impl ComponentModel for StoreState {
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let id = number / KINDS;
         let kind = number % KINDS;
+        let mut transit = Transit::Arrives;
         if number == MEMBERS {
             self.group.woken();
         } else if (ARRIVES..=RETURNS).contains(&kind) {
-            self.operations.get_mut(&id).expect("the operation is pending").message = None;
+            let operation = self.operations.get_mut(&id).expect("the operation is pending");
+            operation.message = None;
+            transit = operation.transit;
         }
         self.catch_up(env);
         match kind {
+            ARRIVES | RETURNS if transit != Transit::Arrives => self.handle_undelivered(env, id),
             ARRIVES => self.arrive(env, id),
             FORWARDED => self.forwarded(id),
             RETURNS => self.deliver_response(env, id),
-            TIMES_OUT => {
-                let client = self.operations[&id].client;
-                self.give_up(env, id);
-                match client.task {
-                    Some(task) => {
-                        env.emit(GAVE_UP, 1);
-                        env.resume(task, Admission::Fail(Outcome::Timeout));
-                    }
-                    None => self.call(env, client),
-                }
-            }
+            TIMES_OUT => self.fail(env, id, Outcome::Timeout),
             LEASE => self.check_lease(env, id),
             LEAVES => self.end_claim(id),
             LIVENESS_CHECK => self.check_liveness(env.now),
@@ -774,17 +659,5 @@ impl ComponentModel for StoreState {
             self.liveness_deadline = self.group.is_healthy().then_some(env.now + grace_period);
             env.after(grace_period, LIVENESS_CHECK);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn timeout_below_one_millisecond_is_rejected() {
-        let check = |timeout| Store { timeout, ..Store::default() }.check();
-        assert!(check(SimDuration::from_nanos(1)).is_err_and(|error| error.contains("must be at least 1ms")));
-        assert_eq!(check(TIMEOUT_MIN), Ok(()));
     }
 }

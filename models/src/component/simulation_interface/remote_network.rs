@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_algorithms::ids::{ComponentId, ConsensusGroupId, ReplicaId, TaskId};
+use gameday_algorithms::ids::{ComponentId, ReplicaId, TaskId};
 use gameday_algorithms::network::{self, Route};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::{Place, Reachability};
@@ -176,15 +176,6 @@ impl Env<'_, '_> {
         self.hosts.side(self.id).zip(self.hosts.get(self.id).map(Host::place))
     }
 
-    /// Returns the nearest member of a Raft-replicated store that `client` can reach. Returns `None` if no member is
-    /// reachable, which leaves the store to handle the failure.
-    fn nearest_member(&self, model: &dyn ComponentModel, client: ReplicaId) -> Option<(Side, Place)> {
-        let group = model.council()?;
-        let usable = group.ids().filter(|id| group.is_up(*id) && self.reaches(client, *id, group.place(*id)));
-        let id = usable.min_by_key(|id| self.travel(self.place(client), group.place(*id)))?;
-        Some((Side::Member(ConsensusGroupId::Component(self.id), id, group.place(id)), group.place(id)))
-    }
-
     fn deliver(&mut self, sent: Time, handle: impl FnOnce(&mut Self) -> Admission) -> Admission {
         self.transits.elapsed = self.now.since(sent);
         let admission = handle(self);
@@ -195,7 +186,7 @@ impl Env<'_, '_> {
     /// Transmits a request that was first sent at `sent`.
     #[cold]
     fn transmit(&mut self, model: &mut dyn ComponentModel, user: &AccessContext, sent: Time) -> Admission {
-        let Some(server) = self.server().or_else(|| self.nearest_member(model, user.replica)) else {
+        let Some(server) = self.server() else {
             return self.deliver(sent, |env| model.enter(env, user));
         };
         let now = self.now;
@@ -245,7 +236,11 @@ impl Env<'_, '_> {
                 let Some(travel) = self.network.delay(route, &mut seed) else { return lost };
                 total += travel;
             }
-            let message = Transmission { from, to, round_trip, seed, is_request, needs_handshake: is_request };
+            let message = Transmission {
+                is_request,
+                needs_handshake: is_request,
+                ..Transmission::new(from, to, round_trip, seed)
+            };
             match self.links.fate(self.now, &message, self.servers, self.cluster) {
                 Fate::Later(delay, _) => total += delay,
                 Fate::Refused(delay) => return Trip::Fails((total + delay) * 2, Outcome::Refused),

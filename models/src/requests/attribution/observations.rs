@@ -29,6 +29,12 @@ pub enum Mechanism {
     FormerPrimary(ComponentId),
     /// This database fails over while the process of its former primary keeps running.
     RunningPrimaryReplaced(ComponentId),
+    /// A member of this store needs another snapshot as soon as it has restored one.
+    SnapshotLoop(ComponentId),
+    /// The network delays the messages between this store and a client.
+    LateMessages(ComponentId),
+    /// An operation waits at a paused member of this store.
+    PausedMember(ComponentId),
     /// An autoscaler queries this service for a metric.
     MetricQuery(ServiceId),
     /// The autoscaler of `scaled` gets no value from `source`.

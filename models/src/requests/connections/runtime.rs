@@ -125,7 +125,7 @@ impl Runtime<'_, '_> {
         for (from, to, needs_handshake) in [(near, far, true), (far, near, false)] {
             total += self.network.delay(route, rng)?;
             let seed = RequestRng::new(rng.next_u64());
-            let packet = Transmission { from, to, round_trip, seed, is_request: false, needs_handshake };
+            let packet = Transmission { needs_handshake, ..Transmission::new(from, to, round_trip, seed) };
             match self.links.fate(self.cx.now, &packet, self.servers, self.cluster) {
                 Fate::Later(later, _) => total += later,
                 Fate::Refused(later) => (total, is_rejected) = (total + later, true),

@@ -162,6 +162,21 @@ fn five_members_give_five_nines_of_availability() {
     assert!(leaderless(&["components.config.group.members=1"]) > 100_000.0);
 }
 
+#[test]
+fn a_follower_catches_up_only_if_the_log_outlasts_its_snapshot() {
+    let run = |experiment: &[&str]| support::run("snapshot-loop", experiment);
+    let looping = run(&[]);
+    assert_eq!(value(&looping, "config", "snapshots"), 4.0);
+    assert_between(share_ok(&looping, "writers", 360.0, 400.0), 0.6, 0.7);
+    assert!(looping.troubles[0].why.chain.iter().any(|cause| cause.kind == "snapshot loop"));
+
+    for (fix, snapshots) in [("group.raft.trailing=50000", 0.0), ("snapshots.hold_log=true", 1.0)] {
+        let results = run(&[&format!("components.config.{fix}")]);
+        assert_eq!(value(&results, "config", "snapshots"), snapshots, "{fix}");
+        assert_between(share_ok(&results, "writers", 200.0, 400.0), 0.999, 1.001);
+    }
+}
+
 /// The subject and time in seconds of each journal entry of this kind.
 fn journal_entries(results: &Results, what: &str) -> Vec<(String, f64)> {
     let journal_entries = rows(results, "journal").iter().filter(|row| row[1] == what);

@@ -6,10 +6,11 @@
 
 use std::collections::VecDeque;
 
-use sim_core::{Draw, EventHandle, Sampler, SimDuration, Time};
+use sim_core::{Draw, EventHandle, SimDuration, Time};
 
 use super::{Envelope, Event, Group, Watch};
-use crate::network::stream::{Path, Stream};
+use crate::network::impairment::Impairment;
+use crate::network::stream::{Path, READ_TIMEOUT, Stream};
 use crate::network::transport::transmissions;
 use crate::raft::{Body, MemberId, Members, Message};
 
@@ -18,28 +19,13 @@ const LOCAL_ROUND_TRIP: SimDuration = SimDuration::from_micros(400);
 /// Heartbeats may be skipped if one is this unlikely to come too late. At ten per second, that is once in 30 years.
 const NEGLIGIBLE: f64 = 1e-10;
 
-/// What the network does to the messages from one member to another, apart from a cut.
-#[derive(Clone, Debug, Default)]
-pub struct Impairment {
-    /// The probability that a packet is lost.
-    pub loss: f64,
-    /// Each added delay, with the fraction of messages that it affects.
-    pub delays: Vec<(Sampler, f64)>,
-}
-
-impl Impairment {
-    /// Whether no message is lost or delayed.
-    pub fn is_none(&self) -> bool {
-        self.loss == 0.0 && self.delays.is_empty()
-    }
-}
-
 /// What a stream carries.
 #[derive(Clone, Debug)]
 pub(super) enum Cargo {
     Raft(Message),
     /// A command that a follower forwards to its leader.
     Command(u64),
+    Keepalive,
 }
 
 /// Identifies a stream.
@@ -54,24 +40,16 @@ pub(super) struct StreamId {
 struct Connection {
     stream: Stream<Cargo>,
     timer: Option<EventHandle>,
-    /// The arrival of the latest delayed message, which no later one overtakes.
-    delayed_until: Time,
-}
-
-/// One direction between two members.
-#[derive(Clone, Debug, Default)]
-struct Link {
-    impairment: Impairment,
-    connections: [Connection; 2],
 }
 
 /// The connections between all members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Connections {
     /// One row for each sender. Empty if the group has no connections.
-    links: Vec<Vec<Link>>,
-    /// Whether any link has ever been cut or impaired. Until then, a message needs no look at its stream.
-    pub(super) were_disturbed: bool,
+    links: Vec<Vec<[Connection; 2]>>,
+    impairments: Vec<Vec<Impairment>>,
+    /// Whether anything has ever been able to hold up a message. Until then, none needs a look at its stream.
+    pub(super) are_inspected: bool,
     /// The forwarded commands that have arrived, each with its receiver.
     pub(super) commands: VecDeque<(MemberId, u64)>,
 }
@@ -82,7 +60,7 @@ impl Connections {
     }
 
     fn get(&mut self, id: StreamId) -> &mut Connection {
-        &mut self.links[id.from.index()][id.to.index()].connections[usize::from(id.is_for_entries)]
+        &mut self.links[id.from.index()][id.to.index()][usize::from(id.is_for_entries)]
     }
 }
 
@@ -91,34 +69,36 @@ impl<W: Watch> Group<W> {
     #[doc(hidden)]
     pub fn connect(&mut self) {
         let count = self.hosts.len();
-        self.connections.links = vec![vec![Link::default(); count]; count];
+        self.connections.links = vec![vec![Default::default(); count]; count];
+        self.connections.impairments = vec![vec![Impairment::default(); count]; count];
     }
 
     /// Replaces the impairment of one direction of a connected group. Returns false if it had none and has none.
     #[doc(hidden)]
     pub fn impair(&mut self, from: MemberId, to: MemberId, impairment: Impairment) -> bool {
-        let link = &mut self.connections.links[from.index()][to.index()];
-        if link.impairment.is_none() && impairment.is_none() {
+        let current = &mut self.connections.impairments[from.index()][to.index()];
+        if current.is_none() && impairment.is_none() {
             return false;
         }
 
-        link.impairment = impairment;
-        self.connections.were_disturbed = true;
+        *current = impairment;
+        self.connections.are_inspected = true;
         self.leave_idle();
         true
     }
 
-    /// Passes a command from a follower through its connection to `leader`, after the caller has waited for their
-    /// distance. Returns true if it has arrived. Otherwise `next_forwarded` returns it later, unless it is lost.
+    /// Whether a command that is forwarded now would only take the usual latency, so that the caller can deliver it.
     #[doc(hidden)]
-    pub fn forward(&mut self, from: MemberId, leader: MemberId, command: u64) -> bool {
-        let id = StreamId { from, to: leader, is_for_entries: false };
-        if self.is_clear(id) && !self.is_paused(leader) {
-            return true;
-        }
+    pub fn forwards_freely(&self, from: MemberId, to: MemberId) -> bool {
+        let is_clear = !self.connections.are_inspected || self.is_clear(StreamId { from, to, is_for_entries: false });
+        is_clear && !self.is_paused(to)
+    }
 
-        self.advance_stream(id, Some(Cargo::Command(command)));
-        false
+    /// Sends a command from a follower to its leader. `next_forwarded` returns it later, unless it is lost.
+    #[doc(hidden)]
+    pub fn forward(&mut self, from: MemberId, to: MemberId, command: u64) {
+        let id = StreamId { from, to, is_for_entries: false };
+        self.use_stream(id, |stream, path| stream.send(path, Cargo::Command(command)));
     }
 
     /// Returns the next forwarded command that has arrived, with its receiver.
@@ -130,7 +110,7 @@ impl<W: Watch> Group<W> {
     /// Whether loss or delay could keep heartbeats from a follower for an election timeout.
     #[doc(hidden)]
     pub fn may_miss_heartbeats(&self) -> bool {
-        if !self.connections.were_disturbed {
+        if !self.connections.are_inspected {
             return false;
         }
 
@@ -139,33 +119,42 @@ impl<W: Watch> Group<W> {
         let resent = transmissions(LOCAL_ROUND_TRIP, first).chain([first + self.heartbeat]);
         let chances = resent.filter(|time| *time < deadline).count().max(1);
 
-        self.connections.links.iter().flatten().any(|Link { impairment, .. }| {
+        // With pre-vote and the quorum check, one follower that times out disturbs nobody.
+        let running = self.hosts.iter().filter(|host| host.is_up).count();
+        let has_spare = running > self.hosts.len() / 2 + 1 && self.hosts[0].member.resists_disruption();
+        let chances = if has_spare { 2 * chances } else { chances };
+
+        self.connections.impairments.iter().flatten().any(|impairment| {
             // A packet or its acknowledgement can be lost.
             let all_fail: f64 = std::iter::repeat_n(2.0 * impairment.loss, chances).product();
-            all_fail > NEGLIGIBLE || !impairment.delays.is_empty()
+            all_fail > NEGLIGIBLE || impairment.has_delay()
         })
     }
 
     #[inline(never)]
     pub(super) fn send_on_stream(&mut self, from: MemberId, to: MemberId, message: Message) {
+        let Some(message) = self.pace(from, to, message) else { return };
         let id = StreamId { from, to, is_for_entries: matches!(message.body, Body::Append { .. }) };
         if self.is_clear(id) {
             self.post(from, to, message);
         } else {
-            self.advance_stream(id, Some(Cargo::Raft(message)));
+            self.use_stream(id, |stream, path| stream.send(path, Cargo::Raft(message)));
         }
     }
 
     pub(super) fn wake_stream(&mut self, id: StreamId) {
         self.connections.get(id).timer = None;
-        self.advance_stream(id, None);
+        self.use_stream(id, Stream::wake);
     }
 
     /// Closes the connections of a member that has stopped.
     pub(super) fn disconnect(&mut self, member: MemberId) {
+        if let Some(transfers) = &mut self.transfers {
+            transfers.abort(member);
+        }
         for other in Members::first(self.connections.links.len()).iter() {
             for (from, to) in [(member, other), (other, member)] {
-                let closed = std::mem::take(&mut self.connections.links[from.index()][to.index()].connections);
+                let closed = std::mem::take(&mut self.connections.links[from.index()][to.index()]);
                 for timer in closed.into_iter().filter_map(|connection| connection.timer) {
                     self.queue.cancel(timer);
                 }
@@ -173,71 +162,65 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    fn loss(&self, from: MemberId, to: MemberId) -> f64 {
-        if self.network.cut[from.index()].contains(to) {
-            return 1.0;
+    /// Lets the streams between two members notice a new cut. An idle one carries three keepalives per read timeout.
+    pub(super) fn keep_alive(&mut self, first: MemberId, second: MemberId) {
+        for (from, to) in [(first, second), (second, first)] {
+            for is_for_entries in [false, true] {
+                let leader = self.leader();
+                let has_heartbeats = leader == Some(from) || leader == Some(to) && !is_for_entries;
+                let every = if has_heartbeats { self.heartbeat.min(READ_TIMEOUT / 3) } else { READ_TIMEOUT / 3 };
+                let silence = every.scale(self.network.rng.unit());
+                let read_at = Time::ZERO + self.now.since(Time::ZERO).saturating_sub(silence);
+
+                let id = StreamId { from, to, is_for_entries };
+                self.use_stream(id, |stream, path| stream.keep_alive(path, Cargo::Keepalive, read_at));
+            }
         }
-        self.connections.links[from.index()][to.index()].impairment.loss
+    }
+
+    pub(super) fn loss(&self, from: MemberId, to: MemberId) -> f64 {
+        self.connections.impairments[from.index()][to.index()].loss
+    }
+
+    /// The mean one-way latency between two members, without faults.
+    pub(super) fn latency(&self, from: MemberId, to: MemberId) -> SimDuration {
+        LOCAL_ROUND_TRIP / 2 + self.network.distances[from.index() * self.hosts.len() + to.index()]
     }
 
     /// Whether nothing can hold up the next message of a stream.
     fn is_clear(&self, StreamId { from, to, is_for_entries }: StreamId) -> bool {
-        let link = &self.connections.links[from.index()][to.index()];
-        let connection = &link.connections[usize::from(is_for_entries)];
-
-        let is_empty = connection.timer.is_none() && connection.delayed_until < self.now;
-        is_empty && link.impairment.delays.is_empty() && self.loss(from, to) + self.loss(to, from) == 0.0
+        let is_intact = [(from, to), (to, from)].into_iter().all(|(from, to)| {
+            !self.network.cut[from.index()].contains(to)
+                && self.connections.impairments[from.index()][to.index()].is_none()
+        });
+        is_intact && self.connections.links[from.index()][to.index()][usize::from(is_for_entries)].stream.is_drained()
     }
 
-    /// Sends `cargo` on a stream or, without any, handles the stream's timer.
-    fn advance_stream(&mut self, id: StreamId, cargo: Option<Cargo>) {
-        let StreamId { from, to, .. } = id;
-        let path = &mut Path {
-            now: self.now,
-            loss: self.loss(from, to),
-            return_loss: self.loss(to, from),
-            round_trip: LOCAL_ROUND_TRIP + self.network.distances[from.index() * self.hosts.len() + to.index()] * 2,
-            rng: &mut self.network.rng,
-        };
-        let connection = self.connections.get(id);
-        match cargo {
-            Some(cargo) => connection.stream.send(path, cargo),
-            None => connection.stream.wake(path),
-        }
+    /// Calls `action` with a stream, and then sets its timer and passes on what it has delivered.
+    fn use_stream(&mut self, id: StreamId, action: impl FnOnce(&mut Stream<Cargo>, &mut Path<'_>)) {
+        let StreamId { from, to, is_for_entries } = id;
+        let latency = self.latency(from, to);
+        let Connections { links, impairments, .. } = &mut self.connections;
+        let directions = [(from, to), (to, from)].map(|(from, to)| {
+            (!self.network.cut[from.index()].contains(to)).then(|| &impairments[from.index()][to.index()])
+        });
+        let Connection { stream, timer } = &mut links[from.index()][to.index()][usize::from(is_for_entries)];
+        action(stream, &mut Path { now: self.now, directions, latency, rng: &mut self.network.rng });
 
-        if let Some(timer) = connection.timer.take() {
+        if let Some(timer) = timer.take() {
             self.queue.cancel(timer);
         }
-        connection.timer = connection.stream.due().map(|time| self.queue.push(time, Event::Stream(id)));
+        *timer = stream.due().map(|time| self.queue.push(time, Event::Stream(id)));
 
-        for cargo in std::mem::take(&mut connection.stream.delivered) {
-            self.schedule_arrival(id, cargo);
+        for cargo in stream.delivered.drain(..) {
+            let event = match cargo {
+                Cargo::Raft(message) => {
+                    Event::Deliver(self.in_flight.insert_with(|| Some(Envelope { from, to, message })))
+                }
+                Cargo::Command(command) => Event::Forwarded { to, command },
+                Cargo::Keepalive => continue,
+            };
+            self.queue.push(self.now, event);
         }
-    }
-
-    fn schedule_arrival(&mut self, id: StreamId, cargo: Cargo) {
-        let StreamId { from, to, .. } = id;
-        let undelayed = match cargo {
-            Cargo::Raft(_) => self.network.arrival(self.now, from, to),
-            Cargo::Command(_) => self.now,
-        };
-
-        let mut arrival = undelayed;
-        for (delay, share) in &self.connections.links[from.index()][to.index()].impairment.delays {
-            if self.network.rng.chance(*share) {
-                arrival = arrival + delay.draw(&mut self.network.rng);
-            }
-        }
-        let connection = self.connections.get(id);
-        arrival = arrival.max(connection.delayed_until);
-        if arrival > undelayed {
-            connection.delayed_until = arrival;
-        }
-
-        let event = match cargo {
-            Cargo::Raft(message) => Event::Deliver(self.in_flight.insert_with(|| Some(Envelope { from, to, message }))),
-            Cargo::Command(command) => Event::Forwarded { to, command },
-        };
-        self.queue.push(arrival, event);
     }
 }

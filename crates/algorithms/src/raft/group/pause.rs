@@ -63,15 +63,14 @@ impl<W: Watch> Group<W> {
             Event::Deliver(slot) => (self.in_flight[slot].as_ref().expect("the message is in flight").to, true),
             Event::Forwarded { to, .. } => (to, true),
             Event::Written { id, .. } | Event::Synced { id, .. } => (id, false),
-            Event::Wake(_) | Event::Stream(_) => return false,
+            Event::Wake(_) | Event::Stream(_) | Event::Paced(_) => return false,
         };
         let Some(pause) = self.pauses.iter_mut().find(|pause| pause.member == member) else { return false };
 
         if !is_message || self.now < pause.since + READ_TIMEOUT {
             pause.held.push(event);
         } else if let Event::Deliver(slot) = event {
-            self.in_flight[slot] = None;
-            self.in_flight.remove(slot);
+            self.take_envelope(slot);
         }
         true
     }

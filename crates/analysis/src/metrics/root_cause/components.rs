@@ -67,6 +67,7 @@ impl Analysis<'_> {
                 }
                 users.iter().flat_map(|user| self.sites_to(*user)).collect()
             }
+            Component::Store(_) if self.explain_store(chain, id) => return,
             Component::Database(_) => {
                 _ = users.iter().any(|host| self.explain_no_primary(chain, *host));
                 return;

@@ -2,7 +2,7 @@
 
 use models::component::ComponentId;
 use models::gitops::Drift;
-use models::requests::attribution::{Mechanism, Part};
+use models::requests::attribution::{Kind, Mechanism, Part};
 use models::service::ServiceId;
 use sim_core::root_cause::{Cause, Evidence};
 
@@ -40,6 +40,30 @@ impl Analysis<'_> {
         let evidence = vec![Evidence::Seen("it is read-only since the failover".to_owned())];
         self.mechanism(|own| (own == Mechanism::FormerPrimary(id)).then_some(())).is_some()
             && chain.push(self.finding("former primary", at, claim, evidence), at)
+    }
+
+    /// Extends `chain` if the clients of a store wait for a member that cannot respond, or for the network.
+    pub(super) fn explain_store(&self, chain: &mut Chain, id: ComponentId) -> bool {
+        let at = Part::Component(id);
+        let store = name(self.layout, at);
+        let cause = self.mechanism(|mechanism| match mechanism {
+            Mechanism::SnapshotLoop(of) if of == id => {
+                let claim = format!("a member of {store} needs one snapshot after another");
+                let evidence =
+                    "the leader compacts its log, except for `group.raft.trailing` entries, before each is restored";
+                Some(self.finding("snapshot loop", at, claim, vec![Evidence::Seen(evidence.to_owned())]))
+            }
+            Mechanism::PausedMember(of) if of == id => Some(self.finding(
+                "paused member",
+                at,
+                format!("clients keep using a paused member of {store}"),
+                Vec::new(),
+            )),
+            _ => None,
+        });
+
+        let is_late = self.mechanism(|mechanism| (mechanism == Mechanism::LateMessages(id)).then_some(())).is_some();
+        cause.is_some_and(|cause| chain.push(cause, at)) || is_late && self.extend_at(chain, Kind::Network, at)
     }
 
     /// Returns a cause if the autoscaler of a service does not see its load.

@@ -1,5 +1,7 @@
 //! Tests that every fault either affects its target, or is reported by validation as unable to.
 
+mod cluster_messages;
+mod every_message;
 mod every_target;
 mod raft_members;
 
@@ -143,7 +145,7 @@ fn check_explains_invalid_or_ineffective_faults_and_locations() {
         (vec![private, "components.pages.required=true"], "requires `shared: true`"),
         (vec![r#"components.pages.location=(region: "mars")"#], r#"unknown region "mars""#),
         (vec![r#"components.pages.location=(region: "us", zone: 2)"#], "between 0 and 1"),
-        (vec![&fault("Slow(2.0)", PAGES)], "Latency for a slowdown"),
+        (vec![&fault("BrownOut", PAGES)], "use Crash, LoseNodes, Pause, Slow"),
         (vec![&fault("DiskStress(2.0)", r#"service: "db""#)], "DiskStress has no effect"),
     ] {
         let found = diagnostics("shared-cache", &overrides);

@@ -51,7 +51,7 @@ fn fault_settings_are_validated() {
         ("Slow(0.5)", "the factor must be greater than 1, found 0.5"),
         ("Errors(\"0%\")", "must be greater than 0%"),
         ("Errors(\"120%\")", "must be at most 100%, found 120%"),
-        ("CpuStress(\"100%\")", "must be greater than 0% and less than 100%"),
+        ("CpuStress(\"101%\")", "must be at most 100%"),
         ("ClockSkew()", "`offset` or `drift` must be greater than 0"),
         ("BrownOut(errors: \"0%\")", "must be greater than 0%"),
         ("Loss(share: \"100%\")", "must be less than 100%; use Partition"),

@@ -202,6 +202,7 @@ impl Settings for Leader {
             race: None,
             saved: self.effective_persistence().build(),
             is_emptied: false,
+            written_at: Time::ZERO,
         })
     }
 }
@@ -229,6 +230,8 @@ struct SingleLeader {
     /// Whether a replica with no data has become the leader, and this data loss has yet to be reported to the database
     /// component.
     is_emptied: bool,
+    /// The time of the latest write.
+    written_at: Time,
 }
 
 impl SingleLeader {
@@ -254,6 +257,7 @@ impl SingleLeader {
                 .and_then(|leader| members.get(leader))
                 .map_or(SimDuration::ZERO, |leader| env.travel(leader.place, member.place));
             self.copies.place(id, delay, env.slowness(member.replica));
+            self.draw_delays(env, members, id, self.rng.branch(env.now.as_nanos()));
             self.stop_or_restart(env, id, state);
             let lost = self.copies.set_state(env.now, id, state);
             self.emit_lost(env, lost);
@@ -265,6 +269,18 @@ impl SingleLeader {
                 self.is_emptied |= saved.take_empty(id) && id == leader;
             }
         }
+    }
+
+    /// Draws what the network adds to the next message from the leader to a follower.
+    fn draw_delays(&mut self, env: &Env<'_, '_>, members: &Members, id: CopyId, rng: RequestRng) {
+        let Some((leader, follower)) = self.copies.leader().and_then(|leader| members.get(leader)).zip(members.get(id))
+        else {
+            return;
+        };
+        let gap = env.now.since(self.written_at);
+        let added =
+            env.added_delays(env.message_delays(), (leader.replica, follower.replica), gap, rng.branch(id.0.into()));
+        self.copies.set_added_delays(id, added);
     }
 
     /// Applies the `persistence` setting to a replica that is about to stop or restart. Unsaved writes are lost at the
@@ -451,7 +467,7 @@ impl Replicate for SingleLeader {
         Some(Read { at: env.now, missed: usize::from(self.copies.is_stale(env.now, copy, user.key)) })
     }
 
-    fn write(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Write {
+    fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
         if self.copies.leader() != Some(copy) || self.serves_from > env.now {
             if self.copies.leader().is_some_and(|leader| leader != copy) {
                 env.note_mechanism(Mechanism::FormerPrimary);
@@ -462,6 +478,12 @@ impl Replicate for SingleLeader {
         if let Some(saved) = &mut self.saved {
             saved.write(env.now, self.copies.last());
         }
+        if env.message_delays().exist() {
+            for (id, _) in members.iter() {
+                self.draw_delays(env, members, id, user.seed);
+            }
+        }
+        self.written_at = env.now;
         if self.copies.write(env.now, user.key, user.task.word()) { Write::At(env.now) } else { Write::Later }
     }
 

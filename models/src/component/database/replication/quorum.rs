@@ -17,6 +17,7 @@ use super::super::leaderless::{LeaderlessState, LinkDelays};
 use super::super::members::Members;
 use super::super::merge::Conflicts;
 use super::{Read, Replicate, Settings, Write};
+use crate::chaos::MessageDelays;
 use crate::component::database::COMMON;
 use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
@@ -116,7 +117,7 @@ struct Leaderless {
 impl Leaderless {
     /// Samples this request's network delays between the coordinator `copy` and every replica, including itself.
     fn delays(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<LinkDelays> {
-        let from = members.get(copy).map(|member| member.place);
+        let from = members.get(copy);
         let delay = |to: CopyId| {
             let from = from?;
             let other = members.get(to)?;
@@ -125,8 +126,17 @@ impl Leaderless {
             }
             let mut rng = user.seed.branch(to.0.into());
             let is_reached = self.whole_at[to.index()] <= env.now && members.are_in_touch(env, copy, to);
-            is_reached
-                .then(|| Some((env.delay(from, other.place, &mut rng)?, env.delay(other.place, from, &mut rng)?)))?
+            if !is_reached {
+                return None;
+            }
+
+            // `Env::delay` includes `network.loss`.
+            let faults = MessageDelays { loss: 0.0, ..env.message_delays() };
+            let [there, back] = env.added_delays(faults, (from.replica, other.replica), SimDuration::MAX, rng);
+            Some((
+                there + env.delay(from.place, other.place, &mut rng)?,
+                back + env.delay(other.place, from.place, &mut rng)?,
+            ))
         };
         (0..members.len()).map(CopyId::from_index).map(delay).collect()
     }

@@ -40,7 +40,7 @@ const FAULTS: [(&str, bool); 27] = [
 ];
 
 /// The faults without a `target`. They name their object in their own settings, or need none.
-const UNTARGETED: [&str; 3] = ["GreedyAgents", "Deploy", "Flush"];
+pub(super) const UNTARGETED: [&str; 3] = ["GreedyAgents", "Deploy", "Flush"];
 
 const COMPONENTS: [&str; 11] =
     ["local", "cache", "mutex", "lock", "queue", "stream", "store", "ledger", "pool", "rows", "mesh"];
@@ -68,7 +68,7 @@ enum Cell {
 }
 
 /// Whether any workload, service or component metric of the healthy run differs in the faulty run.
-fn differs(healthy: &Results, faulty: &Results) -> bool {
+pub(super) fn differs(healthy: &Results, faulty: &Results) -> bool {
     let metrics = ["workload", "service", "component"].into_iter().flat_map(|kind| healthy.of_kind(kind));
     metrics.into_iter().any(|before| {
         let after = faulty.metric(&before.metric.kind, &before.metric.subject, &before.metric.name);
@@ -132,8 +132,8 @@ fn no_fault_on_pods_nodes_zones_or_regions_is_silently_ignored() {
 #[test]
 fn no_fault_on_a_component_is_silently_ignored() {
     let affected = check_all(&COMPONENTS.map(|name| format!("component: {name:?}")));
-    // Nine faults affect each of the four remote components, and ten affect the store.
-    assert_eq!(affected, 4 * 9 + 10);
+    // Twelve faults affect each of the four remote components, and twelve affect the store.
+    assert_eq!(affected, 4 * 12 + 12);
 }
 
 #[test]

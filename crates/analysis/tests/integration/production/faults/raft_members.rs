@@ -13,9 +13,13 @@ use crate::support::simulate;
 const BETWEEN_MEMBERS: &str = r#"from: (component: "kv"), target: (component: "kv")"#;
 
 fn try_run(fields: &str) -> Result<Results, String> {
+    try_run_store("", fields)
+}
+
+fn try_run_store(settings: &str, fields: &str) -> Result<Results, String> {
     let text = format!(
         r#"Scenario(name: "store", duration: "3min", regions: {{ "eu": (zones: 3) }},
-        components: {{ "kv": Store(check: true) }},
+        components: {{ "kv": Store(check: true, {settings}) }},
         services: {{ "app": (replicas: 3, workers: None, endpoints: {{ "put": [Use(of: "kv", to: "put")] }}) }},
         workloads: {{ "users": (to: "app/put", rate: "20/s", keys: Uniform(keys: 100)) }}, {fields})"#
     );
@@ -129,11 +133,46 @@ fn a_member_that_cannot_exist_is_rejected() {
         (r#"target: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
         (r#"target: (component: "kv", member: Follower, count: 3)"#, "followers is 2"),
         (r#"target: (component: "kv", member: Leader, count: 2)"#, "selects one member"),
-        (r#"target: (service: "app", member: Leader)"#, "requires a `component`"),
+        (r#"target: (service: "app", member: Leader)"#, "requires a consensus group"),
         (r#"from: (component: "kv", member: Leader)"#, "only in `target`"),
     ];
     for (selector, expected) in cases {
         let errors = try_run(&format!(r#"faults: [(what: Partition, when: At("1s"), {selector})]"#)).err().unwrap();
         assert!(errors.contains(expected), "{errors}");
+    }
+}
+
+#[test]
+fn the_writes_that_went_to_a_crashed_leader_fail_unless_clients_retry() {
+    let crash = r#"faults: [(what: Crash, target: (component: "kv", member: Leader), when: At("30s"), lasts: "20s")]"#;
+    let results = run(crash);
+    assert_agrees(store(&results, "gave_up"), 20.0 * store(&results, "leaderless"));
+
+    let retried = try_run_store("retry_writes: true", crash).unwrap();
+    assert_eq!(elections_and_failures(&retried), (1.0, 0.0));
+}
+
+#[test]
+fn a_new_member_waits_for_its_snapshot() {
+    let target = r#"target: (component: "kv", member: Follower)"#;
+    let replace = format!(r#"actions: [(do: Replace(boot: "1s"), {target}, when: At("10s"))]"#);
+    let results = try_run_store(r#"snapshots: (size: "1GB", restore_per_second: "50MB")"#, &replace).unwrap();
+
+    let journal = results.entries("journal", ["t_s", "what"]);
+    let replaced: f64 = journal.iter().find(|entry| entry[1] == "replaced").unwrap()[0].parse().unwrap();
+    super::assert_near(replaced, 10.0 + 1.0 + 10.0 + 20.0, 3.0);
+    assert_eq!((store(&results, "snapshots"), store(&results, "violations")), (1.0, 0.0));
+}
+
+#[test]
+fn a_member_without_a_component_belongs_to_the_control_plane() {
+    for what in ["Pause", "Crash", "Partition", r#"Loss(share: "90%")"#] {
+        let results = run(&format!(
+            r#"cluster: (control_plane: Raft()),
+            faults: [(what: {what}, target: (member: Leader), when: At("30s"), lasts: "20s")]"#
+        ));
+        let elections = results.of_kind("cluster").find(|result| result.metric.name == "leader_changes");
+        assert_eq!(elections.unwrap().value, 1.0, "{what}");
+        assert_eq!(elections_and_failures(&results), (0.0, 0.0), "{what}");
     }
 }
