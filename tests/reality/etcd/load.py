@@ -13,8 +13,8 @@ from members import CLIENT_PORT, Cluster
 from network import client_address
 
 WRITES_PER_SECOND = 20
-# etcd gives up after 7 s. This limit only ends writes to a member that does not answer at all.
-CLIENT_TIMEOUT_SECONDS = 30
+# The same as etcd's own timeout, which a paused member cannot enforce.
+CLIENT_TIMEOUT_SECONDS = 7
 
 
 @dataclass(frozen=True)
@@ -32,15 +32,12 @@ async def put(member: int, key: str) -> str | None:
     address = client_address(member)
     request = f"POST /v3/kv/put HTTP/1.0\r\nHost: {address}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
     try:
-        async with asyncio.timeout(CLIENT_TIMEOUT_SECONDS):
-            reader, writer = await asyncio.open_connection(address, CLIENT_PORT)
-            try:
-                writer.write(request.encode())
-                response = await reader.read()
-            finally:
-                writer.close()
-    except TimeoutError:
-        return "client timeout"
+        reader, writer = await asyncio.open_connection(address, CLIENT_PORT)
+        try:
+            writer.write(request.encode())
+            response = await reader.read()
+        finally:
+            writer.close()
     except ConnectionError:
         return "connection lost"
 
@@ -52,8 +49,14 @@ async def put(member: int, key: str) -> str | None:
 
 async def write(cluster: Cluster, number: int, due: float) -> Write:
     lag_ms = (time.monotonic() - due) * 1000
-    running = sorted(cluster.running)
-    error = await put(running[number % len(running)], f"key{number}") if running else "no running member"
+    try:
+        async with asyncio.timeout(CLIENT_TIMEOUT_SECONDS):
+            # etcd's client waits until it has a connection.
+            while not (running := sorted(cluster.running)):
+                await asyncio.sleep(0.05)
+            error = await put(running[number % len(running)], f"key{number}")
+    except TimeoutError:
+        error = "client timeout"
     # Measuring from the scheduled time avoids coordinated omission.
     return Write((time.monotonic() - due) * 1000, error, lag_ms)
 

@@ -18,6 +18,8 @@ TUNSETIFF = 0x400454CA
 IFF_TUN = 0x0001
 IFF_NO_PI = 0x1000
 MTU = 1500
+# Linux's default. The host may have another.
+CONGESTION_CONTROL = "cubic"
 IPV4_DESTINATION = slice(16, 20)
 
 
@@ -54,6 +56,7 @@ def create_host(member: int) -> int:
     ip(f"link set members netns {host}")
     ip(f"-n {host} address add {peer_address(member)}/24 dev members")
     ip(f"-n {host} link set members mtu {MTU} up")
+    ip(f"-n {host} route replace 10.0.0.0/24 dev members congctl {CONGESTION_CONTROL}")
     return device
 
 

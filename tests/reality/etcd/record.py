@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 
+from network import CONGESTION_CONTROL
 from schedules import Schedule, generate, parse
 
 # setpriv and --kill-child end a run even if this process is killed.
@@ -35,7 +36,7 @@ def describe_system() -> dict[str, str]:
     return {
         "etcd": subprocess.check_output(["etcd", "--version"], text=True).splitlines()[0].split()[-1],
         "linux": platform.release().split("-")[0],
-        "congestion_control": Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip(),
+        "congestion_control": CONGESTION_CONTROL,
     }
 
 
