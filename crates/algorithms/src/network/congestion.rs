@@ -1,6 +1,4 @@
 //! What a TCP sender learns about its path: the round-trip time (RFC 6298) and the congestion window (RFC 9438).
-//!
-//! Not modelled: CUBIC's faster growth of large windows, and the gradual reduction of RFC 6937.
 
 use sim_core::SimDuration;
 
@@ -10,6 +8,8 @@ use super::transport::{RTO_MAX, RTO_MIN};
 const INITIAL_WINDOW: f64 = 10.0;
 /// The share of the window that CUBIC keeps after a loss.
 const BETA: f64 = 0.7;
+/// CUBIC's rate of growth, in packets per cubic second.
+const GROWTH: f64 = 0.4;
 /// The shortest timer of a kernel that ticks 250 times per second, including its rounding.
 const TIMER_MIN: SimDuration = SimDuration::from_millis(8);
 
@@ -18,22 +18,29 @@ const TIMER_MIN: SimDuration = SimDuration::from_millis(8);
 pub(super) struct RoundTrip {
     mean: SimDuration,
     deviation: SimDuration,
+    /// What the timeout adds to the mean. It rises with the deviation at once, and falls gradually.
+    margin: SimDuration,
 }
 
 impl RoundTrip {
     pub(super) fn new(mean: SimDuration) -> RoundTrip {
-        RoundTrip { mean, deviation: SimDuration::ZERO }
+        RoundTrip { mean, deviation: SimDuration::ZERO, margin: RTO_MIN }
     }
 
+    /// Follows Linux's `tcp_rtt_estimator`, in which a sudden fall counts for an eighth.
     pub(super) fn observe(&mut self, sample: SimDuration) {
         let error = sample.max(self.mean) - sample.min(self.mean);
-        self.deviation = (self.deviation * 3 + error) / 4;
+        let weight = if sample < self.mean && error > self.deviation { 32 } else { 4 };
+        self.deviation = (self.deviation * (weight - 1) + error) / weight;
         self.mean = (self.mean * 7 + sample) / 8;
+
+        let needed = (self.deviation * 4).max(RTO_MIN);
+        self.margin = needed.max((self.margin * 3 + needed) / 4);
     }
 
     /// The retransmission timeout after this many `timeouts` in a row.
     pub(super) fn timeout(&self, timeouts: u32) -> SimDuration {
-        let first = (self.mean + (self.deviation * 4).max(RTO_MIN)).min(RTO_MAX);
+        let first = (self.mean + self.margin).min(RTO_MAX);
         (first * (1 << timeouts.min(10))).min(RTO_MAX)
     }
 
@@ -49,11 +56,15 @@ pub(super) struct Window {
     packets: f64,
     /// The size at which slow start ends.
     threshold: f64,
+    /// The size before the last loss.
+    peak: f64,
+    /// For how long the window has been full since then.
+    age: SimDuration,
 }
 
 impl Default for Window {
     fn default() -> Window {
-        Window { packets: INITIAL_WINDOW, threshold: f64::INFINITY }
+        Window { packets: INITIAL_WINDOW, threshold: f64::INFINITY, peak: 0.0, age: SimDuration::ZERO }
     }
 }
 
@@ -63,16 +74,35 @@ impl Window {
     }
 
     /// Handles the acknowledgement of some of the packets `in_flight`. A window that is hardly used does not grow.
-    pub(super) fn grow(&mut self, acknowledged: usize, in_flight: usize) {
+    pub(super) fn grow(&mut self, acknowledged: usize, in_flight: usize, round_trip: &RoundTrip) {
         if self.packets < self.threshold && self.packets() < 2 * in_flight {
             self.packets = (self.packets + acknowledged as f64).min(self.threshold);
         } else if self.packets() <= in_flight {
-            self.packets += acknowledged as f64 * 3.0 * (1.0 - BETA) / (1.0 + BETA) / self.packets;
+            let rounds = acknowledged as f64 / self.packets;
+            self.age += round_trip.mean.scale(rounds);
+
+            let past_peak = self.age.as_secs_f64() - libm::cbrt((self.peak - self.threshold) / GROWTH);
+            let cubic = self.peak + GROWTH * past_peak * past_peak * past_peak - self.packets;
+            let reno = 3.0 * (1.0 - BETA) / (1.0 + BETA);
+            self.packets += rounds * cubic.max(reno).min(self.packets / 2.0);
         }
     }
 
     pub(super) fn reduce(&mut self) {
-        self.threshold = (self.packets.floor() * BETA).floor().max(2.0);
+        self.peak = self.packets.floor();
+        self.age = SimDuration::ZERO;
+        self.threshold = (self.peak * BETA).floor().max(2.0);
+        self.packets = self.threshold;
+    }
+
+    /// While a loss is repaired, only replaces the packets that have been `delivered` (RFC 6937). A sender with little
+    /// in flight can then send nothing but the repair, and must wait for its timeout if that is lost too.
+    pub(super) fn conserve(&mut self, delivered: usize, in_flight: usize) {
+        self.packets = ((in_flight + delivered) as f64).min(self.threshold).max(in_flight as f64 + 1.0);
+    }
+
+    /// Ends `conserve`.
+    pub(super) fn reopen(&mut self) {
         self.packets = self.threshold;
     }
 

@@ -67,7 +67,17 @@ type Stamp = (Time, u64);
 #[derive(Clone, Debug)]
 enum Packet {
     Data { segments: Range<usize>, stamp: Stamp },
-    Acknowledgement { receipts: u64, echo: Stamp },
+    Acknowledgement(Acknowledgement),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Acknowledgement {
+    /// The number of packets that have arrived.
+    receipts: u64,
+    /// The transmission that arrived last.
+    cause: Stamp,
+    /// When the last packet that arrived in order was sent (RFC 7323).
+    echo: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +96,7 @@ struct Recovery {
     segments: usize,
     /// The window to restore if nothing was lost after all (RFC 3522).
     earlier_window: Window,
+    has_timed_out: bool,
 }
 
 /// The state of both ends of a stream.
@@ -101,6 +112,7 @@ pub(crate) struct Stream<T> {
     /// The latest arrival in each direction.
     arrivals: [Time; 2],
     receipts: u64,
+    echo: Time,
     read_at: Time,
     /// The messages that have got through in order, which the owner takes.
     pub(crate) delivered: Vec<T>,
@@ -123,6 +135,7 @@ impl<T> Default for Stream<T> {
             transmissions: 0,
             arrivals: [Time::ZERO; 2],
             receipts: 0,
+            echo: Time::ZERO,
             read_at: Time::ZERO,
             delivered: Vec::new(),
             round_trip: RoundTrip::default(),
@@ -178,8 +191,14 @@ impl<T> Stream<T> {
     pub(crate) fn wake(&mut self, path: &mut Path<'_>) {
         if let Some(entry) = self.packets.first_entry().filter(|entry| entry.key().0 <= path.now) {
             return match entry.remove() {
-                Packet::Data { segments, stamp } => self.receive(path, segments, stamp),
-                Packet::Acknowledgement { receipts, echo } => self.acknowledge(path, receipts, echo),
+                Packet::Data { segments, stamp } if path.directions[THERE].is_some() => {
+                    self.receive(path, segments, stamp)
+                }
+                Packet::Acknowledgement(acknowledgement) if path.directions[BACK].is_some() => {
+                    self.acknowledge(path, acknowledgement)
+                }
+                // A cut also stops the packets that are on their way.
+                _ => {}
             };
         }
 
@@ -209,7 +228,8 @@ impl<T> Stream<T> {
     fn arrival(&mut self, path: &mut Path<'_>, direction: usize) -> Option<Time> {
         let impairment = path.directions[direction]?;
         let arrival = path.now + path.latency + impairment.draw_delay(path.rng)?;
-        self.arrivals[direction] = arrival.max(self.arrivals[direction]);
+        let earliest = if impairment.has_delay() { self.arrivals[direction] } else { path.now };
+        self.arrivals[direction] = arrival.max(earliest);
         Some(self.arrivals[direction] + impairment.draw_detour(path.rng))
     }
 
@@ -274,6 +294,11 @@ impl<T> Stream<T> {
     }
 
     fn receive(&mut self, path: &mut Path<'_>, segments: Range<usize>, stamp: Stamp) {
+        let expected = self.first + self.sent.iter().take_while(|segment| segment.receipt < u64::MAX).count();
+        if (segments.start..=segments.end).contains(&expected) {
+            self.echo = self.echo.max(stamp.0);
+        }
+
         self.receipts += 1;
         for index in segments.filter_map(|number| number.checked_sub(self.first)) {
             self.sent[index].receipt = self.receipts.min(self.sent[index].receipt);
@@ -286,31 +311,43 @@ impl<T> Stream<T> {
             }
         }
 
-        self.post(path, BACK, Packet::Acknowledgement { receipts: self.receipts, echo: stamp });
+        let acknowledgement = Acknowledgement { receipts: self.receipts, cause: stamp, echo: self.echo };
+        self.post(path, BACK, Packet::Acknowledgement(acknowledgement));
     }
 
-    /// Handles the acknowledgement of the first `receipts` packets, which the transmission `echo` caused.
-    fn acknowledge(&mut self, path: &mut Path<'_>, receipts: u64, echo: Stamp) {
+    fn acknowledge(&mut self, path: &mut Path<'_>, Acknowledgement { receipts, cause, echo }: Acknowledgement) {
         let in_flight = self.in_flight();
-        let mut measured_from = None;
-        for segment in self.sent.iter_mut().filter(|segment| segment.state != State::Acknowledged) {
-            if segment.receipt <= receipts {
+        let mut oldest = None;
+        for (index, segment) in self.sent.iter_mut().enumerate() {
+            if segment.state != State::Acknowledged && segment.receipt <= receipts {
                 segment.state = State::Acknowledged;
-                measured_from.get_or_insert(if segment.is_resent { echo.0 } else { segment.stamp.0 });
+                oldest.get_or_insert(index);
             }
         }
-        let Some(measured_from) = measured_from else { return };
-        self.round_trip.observe(path.now.since(measured_from));
-        self.window.grow(in_flight - self.in_flight(), in_flight);
+        let Some(oldest) = oldest else { return };
+        let delivered = in_flight - self.in_flight();
+
+        // The echo is old if an acknowledgement was lost, so each such timeout makes the next one longer.
+        if !self.sent[oldest].is_resent {
+            self.round_trip.observe(path.now.since(self.sent[oldest].stamp.0));
+        } else if oldest == 0 {
+            self.round_trip.observe(path.now.since(echo));
+        }
         self.timeouts = 0;
 
         while self.sent.pop_front_if(|segment| segment.state == State::Acknowledged).is_some() {
             self.first += 1;
             self.has_probed = false;
-            self.end_recovery(echo.0);
+            self.end_recovery(echo);
         }
 
-        self.mark_lost(path.now, echo);
+        self.mark_lost(path.now, cause);
+        if self.recovery.is_some_and(|recovery| !recovery.has_timed_out) {
+            self.window.conserve(delivered, self.in_flight());
+        } else if oldest == 0 {
+            self.window.grow(delivered, in_flight, &self.round_trip);
+        }
+
         self.flush(path);
         self.set_timer(path.now);
     }
@@ -323,7 +360,11 @@ impl<T> Stream<T> {
                 segment.state = State::InFlight;
             }
         }
-        self.recovery.take_if(|recovery| recovery.segments <= self.first);
+
+        let completed = self.recovery.take_if(|recovery| recovery.segments <= self.first);
+        if completed.is_some_and(|recovery| !recovery.has_timed_out) {
+            self.window.reopen();
+        }
     }
 
     /// Gives up the unacknowledged segments that were sent `before` a transmission.
@@ -335,7 +376,8 @@ impl<T> Stream<T> {
             }
             segment.state = State::Lost;
             if self.recovery.is_none() {
-                self.recovery = Some(Recovery { since: now, segments, earlier_window: self.window });
+                self.recovery =
+                    Some(Recovery { since: now, segments, earlier_window: self.window, has_timed_out: false });
                 self.window.reduce();
             }
         }
@@ -354,6 +396,9 @@ impl<T> Stream<T> {
 
     fn time_out(&mut self, path: &mut Path<'_>) {
         self.mark_lost(path.now, (Time::MAX, 0));
+        if let Some(recovery) = &mut self.recovery {
+            recovery.has_timed_out = true;
+        }
         self.window.collapse();
         self.timeouts += 1;
 

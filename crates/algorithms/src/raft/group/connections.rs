@@ -164,12 +164,14 @@ impl<W: Watch> Group<W> {
 
     /// Lets the streams between two members notice a new cut. An idle one carries three keepalives per read timeout.
     pub(super) fn keep_alive(&mut self, first: MemberId, second: MemberId) {
+        let leader = self.leader();
+        let since_heartbeat = self.heartbeat.min(READ_TIMEOUT / 3).scale(self.network.rng.unit());
+
         for (from, to) in [(first, second), (second, first)] {
             for is_for_entries in [false, true] {
-                let leader = self.leader();
                 let has_heartbeats = leader == Some(from) || leader == Some(to) && !is_for_entries;
-                let every = if has_heartbeats { self.heartbeat.min(READ_TIMEOUT / 3) } else { READ_TIMEOUT / 3 };
-                let silence = every.scale(self.network.rng.unit());
+                let silence =
+                    if has_heartbeats { since_heartbeat } else { (READ_TIMEOUT / 3).scale(self.network.rng.unit()) };
                 let read_at = Time::ZERO + self.now.since(Time::ZERO).saturating_sub(silence);
 
                 let id = StreamId { from, to, is_for_entries };
