@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gameday_algorithms::ids::{ComponentId, InjectionId};
 use gameday_algorithms::place::{RegionId, ZoneId};
+use gameday_algorithms::raft::Loss;
 
 use super::Side;
 use crate::component::Host;
@@ -13,6 +14,8 @@ use crate::component::Host;
 enum Outage {
     Zone(ZoneId),
     Component(ComponentId),
+    /// The component's process is down, but its machine responds.
+    Process(ComponentId),
 }
 
 /// The locations and outages of all remote components. Overlapping outages are recorded separately, so they can end in
@@ -49,9 +52,18 @@ impl Hosts {
 
     /// Whether the component's servers are running. Always true for a component that is not remote.
     pub(crate) fn is_up(&self, id: ComponentId) -> bool {
-        let has = |wanted: Outage| self.outages.iter().any(|(_, outage)| *outage == wanted);
-        let has_zone = |host: &Host| host.zones.is_empty() || host.zones.iter().any(|zone| !has(Outage::Zone(*zone)));
-        self.outages.is_empty() || self.get(id).is_none_or(|host| has_zone(host) && !has(Outage::Component(id)))
+        self.outages.is_empty() || self.get(id).is_none() || self.has_machine(id) && !self.has(Outage::Process(id))
+    }
+
+    /// Whether a remote component's machines are running, with or without its process.
+    pub(crate) fn has_machine(&self, id: ComponentId) -> bool {
+        let has_zone =
+            |host: &Host| host.zones.is_empty() || host.zones.iter().any(|zone| !self.has(Outage::Zone(*zone)));
+        self.get(id).is_some_and(has_zone) && !self.has(Outage::Component(id))
+    }
+
+    fn has(&self, wanted: Outage) -> bool {
+        self.outages.iter().any(|(_, outage)| *outage == wanted)
     }
 
     /// The zones in which any component has servers.
@@ -61,11 +73,18 @@ impl Hosts {
 
     /// Takes down the servers of every remote component in `zones`, and the servers of `component` in all zones.
     /// Returns false if there are no remote components.
-    pub(super) fn lose(&mut self, by: InjectionId, zones: &[ZoneId], component: Option<ComponentId>) -> bool {
+    pub(super) fn lose(
+        &mut self,
+        by: InjectionId,
+        zones: &[ZoneId],
+        component: Option<ComponentId>,
+        loss: Loss,
+    ) -> bool {
         if self.hosts.is_empty() {
             return false;
         }
-        let lost = zones.iter().copied().map(Outage::Zone).chain(component.map(Outage::Component));
+        let outage = if loss == Loss::Process { Outage::Process } else { Outage::Component };
+        let lost = zones.iter().copied().map(Outage::Zone).chain(component.map(outage));
         self.outages.extend(lost.map(|outage| (by, outage)));
         true
     }

@@ -29,6 +29,8 @@ pub struct Injection {
     nodes: Vec<NodeId>,
     /// The affected Raft members of the control plane or of a component.
     pub(super) members: Vec<GroupMember>,
+    /// The Raft members that `from` selects by role or number, in ascending order.
+    pub(super) senders: Option<Vec<GroupMember>>,
     /// The zones that the injection took down, or in which it makes new nodes unavailable.
     zones: Vec<ZoneId>,
     /// The zones in which this injection takes down Raft members and the servers of remote components, as well as
@@ -204,6 +206,7 @@ impl World {
         let is_probabilistic = fault.schedule.chance().is_some();
         let victims = match hits {
             Hits::Named => 1,
+            _ if injection.senders.as_ref().is_some_and(Vec::is_empty) => 0,
             _ if injection.target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
             _ if injection.is_outside_pods => injection.members.len() as u32,
             _ => injection.pods.len().max(injection.nodes.len()) as u32,
@@ -256,7 +259,7 @@ impl World {
             hits.are_members() || target.component.is_some() || self.chaos.member_choices.contains_key(&id);
         match hits {
             _ if is_outside_pods => {
-                members = self.choose_members(cx, id, &mut rng);
+                members = self.choose_members(cx, id, &target, self.chaos.member_choices.get(&id).copied(), &mut rng);
             }
             Hits::Named | Hits::Members | Hits::Seats => {}
             Hits::Pods if fault.disruption.selects_failed() => {
@@ -269,6 +272,14 @@ impl World {
                 nodes = target.draw(down, chance, |node| self.cluster.identity_of_node(node), &mut rng);
             }
             Hits::Pods | Hits::Messages | Hits::Calls => {
+                if fault.disruption.includes_members()
+                    && target.is_place()
+                    && target.selects_machines()
+                    && chance.is_none()
+                {
+                    members = self
+                        .members_in(&Vec::from_iter(self.hosting_places(&target).into_iter().map(|(_, zone)| zone)));
+                }
                 let running = self.cluster.pods_in(&target);
                 pods = target.draw(running.clone(), chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
                 self.note_draw(id, &running, &pods, |world, pod| world.kinds_of_pod(cx.now, pod));
@@ -316,6 +327,7 @@ impl World {
                 members = self.members_in(&hosting_zones);
             }
         }
+        let senders = self.choose_senders(cx, id, &mut rng);
         self.chaos.faults[id].rng = rng;
         let id_next = InjectionId(self.chaos.injections);
         let pools = Vec::new();
@@ -328,6 +340,7 @@ impl World {
             pods,
             nodes,
             members,
+            senders,
             zones,
             hosting_zones,
             pools,
@@ -442,7 +455,7 @@ impl World {
         if !injection.members.is_empty() {
             self.inject_member_fault(cx, injection.id, &injection.members, MemberFault::Silence(loss));
         }
-        if self.chaos.hosts.lose(injection.id, &injection.hosting_zones, injection.target.component) {
+        if self.chaos.hosts.lose(injection.id, &injection.hosting_zones, injection.target.component, loss) {
             self.disturb_components(cx);
         }
     }

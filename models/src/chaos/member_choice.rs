@@ -4,10 +4,11 @@ use gameday_algorithms::ids::FaultId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Rng;
+use sim_core::order::Order;
 use sim_core::sim::Cx;
 
-use super::Hits;
 use super::draws::VictimKind;
+use super::{Hits, Target};
 use crate::consensus::GroupMember;
 use crate::world::World;
 
@@ -18,7 +19,7 @@ pub enum MemberChoice {
     Leader,
     /// A random member other than the leader, or `count` of them.
     Follower,
-    /// The member with this number in the output file `members.csv`, from 0.
+    /// The member with this number in the output file `members.csv`, from 0. Chance decides whether it leads.
     Number(u32),
 }
 
@@ -29,18 +30,47 @@ impl World {
         self.chaos.member_choices.insert(fault, choice);
     }
 
-    /// Selects the victims of a fault in each group that it targets.
-    pub(super) fn choose_members(&mut self, cx: &mut Cx<'_, World>, id: FaultId, rng: &mut Rng) -> Vec<GroupMember> {
+    /// Restricts a network fault to the messages that one member sends. The fault's `from` must have a `count`.
+    #[doc(hidden)]
+    pub fn set_sending_member(&mut self, fault: FaultId, choice: MemberChoice) {
+        self.chaos.sender_choices.insert(fault, choice);
+    }
+
+    pub(super) fn choose_senders(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: FaultId,
+        rng: &mut Rng,
+    ) -> Option<Vec<GroupMember>> {
+        let choice = *self.chaos.sender_choices.get(&id)?;
+        let from = self.chaos.faults[id].from.clone();
+
+        let mut senders = self.choose_members(cx, id, &from, Some(choice), rng);
+        senders.order_by(Ord::cmp);
+        if matches!(choice, MemberChoice::Number(_)) {
+            self.note_members_by_place(id, &senders);
+        }
+        Some(senders)
+    }
+
+    /// Selects members for a fault in each group that `target` names.
+    pub(super) fn choose_members(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: FaultId,
+        target: &Target,
+        choice: Option<MemberChoice>,
+        rng: &mut Rng,
+    ) -> Vec<GroupMember> {
         let hits = self.chaos.faults[id].hits;
-        let target = self.chaos.faults[id].target.clone();
         let count = target.count.or(hits.are_members().then_some(1)).map_or(usize::MAX, |count| count as usize);
-        let Some(&choice) = self.chaos.member_choices.get(&id) else {
-            return self.first_members(cx, &target, hits, count);
+        let Some(choice) = choice else {
+            return self.first_members(cx, target, hits, count);
         };
 
         // A fault on a number also hits a member that is down, and is still there when that returns.
         let among = if matches!(choice, MemberChoice::Number(_)) { Hits::Seats } else { hits };
-        let mut candidates = self.first_members(cx, &target, among, usize::MAX);
+        let mut candidates = self.first_members(cx, target, among, usize::MAX);
         candidates.retain(|&(group, member)| {
             let leads = self.consensus_group(group).latest_leader() == Some(member);
             match choice {

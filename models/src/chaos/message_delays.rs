@@ -6,11 +6,13 @@
 use gameday_algorithms::network;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-use super::network_rules::Disturbance;
 use super::{Fate, Links, Side, Transmission};
 use crate::cluster::Cluster;
 use crate::service::Servers;
 use crate::world::World;
+
+/// The round trip that gives a new connection Linux's first retransmission timeout of 1 s (`TCP_TIMEOUT_INIT`).
+const UNKNOWN_ROUND_TRIP: SimDuration = SimDuration::from_millis(800);
 
 /// The network at one instant.
 #[derive(Clone, Copy)]
@@ -37,26 +39,43 @@ impl MessageDelays<'_> {
 
         for rule in self.links.rules() {
             let Some(direction) = rule.direction(from, to, self.servers, self.cluster) else { continue };
-            let resent = network::transmission_after(round_trip, self.now, rule.ends).map(|time| time.since(self.now));
-            total += match (rule.fate(self.now + total, message, direction), &rule.disturbance) {
-                (Fate::Later(delay, _), Disturbance::Loss(_)) => delay.min(resent.unwrap_or(SimDuration::MAX)),
-                (Fate::Later(delay, _) | Fate::Refused(delay), _) => delay,
-                (Fate::Lost | Fate::Again, _) => resent?,
+            total += match rule.fate(self.now + total, message, direction) {
+                Fate::Later(delay, _) | Fate::Refused(delay) => delay,
+                Fate::Lost | Fate::Again => rule.outlasted(self.now, round_trip)?,
             };
         }
         Some(total)
     }
 
     /// Draws how much longer than usual some round trips take. `SimDuration::MAX` if they do not complete.
-    pub(crate) fn round_trips(&self, count: u32, client: Side, server: Side, mut rng: RequestRng) -> SimDuration {
+    pub(crate) fn round_trips(&self, count: u32, client: Side, server: Side, rng: RequestRng) -> SimDuration {
+        self.exchange(std::iter::repeat_n(SimDuration::ZERO, count as usize), client, server, rng)
+    }
+
+    /// Like `round_trips`, for a new connection. The first round trip is TCP's handshake.
+    pub(crate) fn connect(&self, count: u32, client: Side, server: Side, rng: RequestRng) -> SimDuration {
+        let estimates = [UNKNOWN_ROUND_TRIP].into_iter().chain(std::iter::repeat(SimDuration::ZERO));
+        self.exchange(estimates.take(count as usize), client, server, rng)
+    }
+
+    /// Makes one round trip for each of TCP's `estimates` of its length.
+    fn exchange(
+        &self,
+        estimates: impl Iterator<Item = SimDuration>,
+        client: Side,
+        server: Side,
+        mut rng: RequestRng,
+    ) -> SimDuration {
         if !self.exist() {
             return SimDuration::ZERO;
         }
 
         let mut total = SimDuration::ZERO;
-        for (from, to) in (0..count).flat_map(|_| [(client, server), (server, client)]) {
+        for (from, to, estimate) in
+            estimates.flat_map(|duration| [(client, server, duration), (server, client, duration)])
+        {
             let later = MessageDelays { now: self.now + total, ..*self };
-            let message = Transmission::new(from, to, SimDuration::ZERO, RequestRng::new(rng.next_u64()));
+            let message = Transmission::new(from, to, estimate, RequestRng::new(rng.next_u64()));
             let Some(delay) = later.one_way(&message) else { return SimDuration::MAX };
             total += delay;
         }

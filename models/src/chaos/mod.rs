@@ -27,6 +27,7 @@ mod network_rules;
 pub mod operator;
 pub(crate) mod properties;
 pub(crate) mod schedule;
+mod slow_servers;
 mod steady_state;
 mod target;
 pub(crate) mod trigger;
@@ -121,6 +122,12 @@ pub trait Disrupt: DynClone {
     /// Returns whether victims are selected only among failed nodes and pods, as a repair action needs. A node has
     /// failed if it is down, and a pod if it is not ready or its node is down. The default is false.
     fn selects_failed(&self) -> bool {
+        false
+    }
+
+    /// Whether a fault on the pods of a whole zone or region also affects the Raft members there.
+    #[doc(hidden)]
+    fn includes_members(&self) -> bool {
         false
     }
 }
@@ -373,6 +380,7 @@ pub(crate) struct Chaos {
     victims: victims::VictimLog,
     draws: BTreeMap<FaultId, draws::Draws>,
     member_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
+    sender_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
     /// The faults that also affect the pods that start later.
     on_new_pods: BTreeSet<FaultId>,
     /// The active network fault rules.

@@ -18,6 +18,7 @@ use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, Sampler, SimDuration, Time};
 
+use super::slow_servers::SlowServers;
 use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, MessageDelays, Target};
 use crate::cluster::Cluster;
@@ -70,10 +71,12 @@ pub(super) struct Rule {
     to: Target,
     /// The randomly chosen destinations that this rule affects, if `to` selects a random subset.
     drawn: Option<Drawn>,
+    /// The Raft members that `from` selects by role or number.
+    senders: Option<Drawn>,
     both_ways: bool,
-    pub(super) disturbance: Disturbance,
+    disturbance: Disturbance,
     /// The time by which the rule will have been removed.
-    pub(super) ends: Time,
+    ends: Time,
 }
 
 /// The active network fault rules.
@@ -82,6 +85,7 @@ pub(crate) struct Links {
     rules: Vec<Rule>,
     /// The messages that await retransmission.
     resends: Slots<Resend>,
+    pub(crate) slow_servers: SlowServers,
 }
 
 impl Rule {
@@ -93,7 +97,7 @@ impl Rule {
             _ => true,
         };
         is_on_path
-            && self.from.has(None, from, servers, cluster)
+            && self.from.has(self.senders.as_ref(), from, servers, cluster)
             && self.to.has(self.drawn.as_ref(), to, servers, cluster)
     }
 
@@ -116,7 +120,8 @@ impl Rule {
             Disturbance::Latency { delay, share } if rng.chance(*share) => delay.draw(&mut rng),
             Disturbance::Reordering { share, gap } if rng.chance(*share) => *gap,
             Disturbance::Loss(share) if now < self.ends => {
-                match network::retransmission_delay_in_stream(*share, message.round_trip, message.gap, &mut rng) {
+                let drawn = network::retransmission_delay_in_stream(*share, message.round_trip, message.gap, &mut rng);
+                match drawn.into_iter().chain(self.outlasted(now, message.round_trip)).min() {
                     Some(delay) => delay,
                     None => return Fate::Lost,
                 }
@@ -136,6 +141,11 @@ impl Rule {
             _ => SimDuration::ZERO,
         };
         Fate::Later(delay, false)
+    }
+
+    /// The time from `sent` to a message's first retransmission after the rule's end, unless TCP gives up earlier.
+    pub(super) fn outlasted(&self, sent: Time, round_trip: SimDuration) -> Option<SimDuration> {
+        network::transmission_after(round_trip, sent, self.ends).map(|time| time.since(sent))
     }
 
     /// Whether the rule affects a message from `from` to `to`, in either of its directions.
@@ -401,7 +411,7 @@ impl World {
         let pod = Side::Replica(message.replica);
         let mut delays = MessageDelays { loss: 0.0, ..self.message_delays(now) };
         let (from, to, handshake) = match message.response {
-            None => (Side::Kubelet, pod, delays.round_trips(1, Side::Kubelet, pod, message.seed)),
+            None => (Side::Kubelet, pod, delays.connect(1, Side::Kubelet, pod, message.seed)),
             Some(_) => (pod, Side::Kubelet, SimDuration::ZERO),
         };
         if handshake == SimDuration::MAX {
@@ -515,6 +525,7 @@ impl Chaos {
             from: injection.from.clone(),
             to: injection.target().clone(),
             drawn: injection.drawn(),
+            senders: injection.senders.clone().map(Drawn::Members),
             both_ways,
             ends: injection.ends,
             disturbance,
@@ -529,6 +540,7 @@ impl Chaos {
             from: Target::default(),
             to: Target::default(),
             drawn: None,
+            senders: None,
             both_ways: false,
             ends: Time::MAX,
             disturbance: Disturbance::DnsOutage { since, cache },
@@ -543,5 +555,6 @@ impl Chaos {
     /// Removes the network rules of an injection.
     pub(super) fn clear_links(&mut self, id: InjectionId) {
         self.links.rules.retain(|rule| rule.injection != Some(id));
+        self.links.slow_servers.restore(id);
     }
 }

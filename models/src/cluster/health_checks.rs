@@ -115,7 +115,7 @@ impl World {
         let (Some(checks), Some(pod)) = (self.servers.checks_of(id), self.servers[id].pod) else { return false };
         let proxy = Side::Watcher(Place { region: self.servers[id].settings.place.region, ..OUTSIDE });
         let rng = self.cluster.pods[pod].rng.branch(cx.now.as_nanos());
-        let handshake = self.message_delays(cx.now).round_trips(1, proxy, Side::Replica(id), rng);
+        let handshake = self.message_delays(cx.now).connect(1, proxy, Side::Replica(id), rng);
 
         let mut suspect = self.cluster.health_checks.suspects.remove(&pod).unwrap_or_default();
         let has_failed = suspect.is_timing_out;

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use gameday_algorithms::ids::{ReplicaId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::Reachability;
-use sim_core::{Draw, SimDuration, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::Source;
 use crate::chaos::Side;
@@ -71,6 +71,9 @@ impl Observer {
     }
 }
 
+/// KEDA's `KEDA_HTTP_DEFAULT_TIMEOUT`.
+const QUERY_TIMEOUT: SimDuration = SimDuration::from_secs(3);
+
 impl World {
     /// Turns the true `value` of a signal into the one that the autoscaler of `id` gets.
     pub(super) fn observe_signal(
@@ -82,8 +85,11 @@ impl World {
     ) -> Option<i64> {
         let scaled = self.cluster[id].service;
         let chance = self.cluster[id].rng.branch(now.as_nanos()).unit();
-        let mut down =
-            observer.view.through.filter(|service| !self.answers_query(*service, scaled, chance)).map(Part::Service);
+        let mut down = observer
+            .view
+            .through
+            .filter(|service| !self.answers_query(now, *service, scaled, chance))
+            .map(Part::Service);
         if let Some(service) = observer.view.through {
             self.requests.note_mechanism(now, Mechanism::MetricQuery(service));
         }
@@ -105,9 +111,10 @@ impl World {
 
     /// Whether a replica of `source` responds. The query is taken to come from where the pods of `scaled` run. It fails
     /// on a replica whose error rate exceeds `chance`, a random fraction.
-    fn answers_query(&self, source: ServiceId, scaled: ServiceId, chance: f64) -> bool {
-        let are_cut = |from: ReplicaId, to: ReplicaId| {
-            self.chaos.links().are_cut(Side::Replica(from), Side::Replica(to), &self.servers, &self.cluster)
+    fn answers_query(&self, now: Time, source: ServiceId, scaled: ServiceId, chance: f64) -> bool {
+        let is_in_time = |client: ReplicaId, server: ReplicaId| {
+            let rng = RequestRng::new(chance.to_bits());
+            self.message_delays(now).round_trips(1, Side::Replica(client), Side::Replica(server), rng) < QUERY_TIMEOUT
         };
         let client = self.servers[scaled].all_replicas().next();
         self.servers[source].all_replicas().any(|id| {
@@ -116,7 +123,7 @@ impl World {
                 && replica.reachability == Reachability::Listening
                 && !replica.is_paused()
                 && replica.settings.error_rate <= chance
-                && client.is_none_or(|client| !are_cut(client, id) && !are_cut(id, client))
+                && client.is_none_or(|client| is_in_time(client, id))
         })
     }
 }

@@ -37,7 +37,11 @@ impl World {
                 continue;
             }
 
-            if self.is_cut_off(cx.now, Side::Node(id), node.place.region, self.cluster.identity_of_node(id)) {
+            let identity = self.cluster.identity_of_node(id);
+            let Some(is_cut_off) = self.is_cut_off(cx.now, Side::Node(id), node.place.region, identity) else {
+                continue;
+            };
+            if is_cut_off {
                 let node = self.cluster.node(id);
                 let renewed = node.changed + due.since(node.changed).saturating_sub(LEASE_RENEW_INTERVAL);
                 node.cut_off_since.get_or_insert(renewed);
@@ -51,11 +55,11 @@ impl World {
     /// Whether a new node in this zone could not register with the control plane.
     pub(super) fn is_zone_cut_off(&self, now: Time, (region, zone): (RegionId, ZoneId)) -> bool {
         let side = Side::Machine(Place { region, zone, node: NodeId(u32::MAX) });
-        self.chaos.links().reach_nodes() && self.is_cut_off(now, side, region, zone.0.into())
+        self.chaos.links().reach_nodes() && self.is_cut_off(now, side, region, zone.0.into()) == Some(true)
     }
 
-    /// Whether a renewal from `sender` times out while the control plane works. One without a quorum judges no node.
-    fn is_cut_off(&self, now: Time, sender: Side, region: RegionId, identity: u64) -> bool {
+    /// Whether a renewal from `sender` times out. `None` if the control plane has no quorum, and so judges no node.
+    fn is_cut_off(&self, now: Time, sender: Side, region: RegionId, identity: u64) -> Option<bool> {
         let servers = self.cluster.control_plane_places(region);
         let delays = self.message_delays(now);
         let rng = RequestRng::new(hash_words(&[self.cluster.message_seed, identity, now.as_nanos()]));
@@ -64,7 +68,7 @@ impl World {
             let times = servers.iter().map(|place| delays.round_trips(1, side, Side::Machine(*place), rng));
             2 * times.filter(|duration| *duration < LEASE_TIMEOUT).count() > servers.len()
         };
-        !reaches_majority(sender) && servers.iter().any(|place| reaches_majority(Side::Machine(*place)))
+        servers.iter().any(|place| reaches_majority(Side::Machine(*place))).then(|| !reaches_majority(sender))
     }
 
     /// Tells the control plane what has happened on a node while it was cut off.

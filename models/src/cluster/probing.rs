@@ -170,7 +170,7 @@ impl World {
         if let Some(replica) = record.replica.filter(|_| delays.exist() && self.cluster.probes_over_network(pod, probe))
         {
             let rng = record.rng.branch(cx.now.as_nanos()).branch(probe.into());
-            delay = delays.round_trips(1, Side::Kubelet, Side::Replica(replica), rng);
+            delay = delays.connect(1, Side::Kubelet, Side::Replica(replica), rng);
         }
 
         let is_connected = delay < timeout && record.containers[probing.container].listens();

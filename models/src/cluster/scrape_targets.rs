@@ -76,7 +76,7 @@ impl World {
             let record = &self.cluster.pods[pod];
             let main = |replica: ReplicaId| CpuUsage {
                 used: self.servers.cpu_time(now, replica) as f64 / 1e9,
-                ..self.cpu_usage(replica).unwrap_or_default()
+                ..self.servers.cpu_usage_at(now, replica)
             };
             self.cluster.pod_object(pod, &|container| {
                 let cpu = match &record.containers[container].sidecar {

@@ -271,6 +271,7 @@ impl Sidecar {
         Stressed {
             share: 1.0 - left.product::<f64>(),
             spec: CgroupSpec { request, limit: self.template.cpu_limit, cores: Some(self.threads()), ..main },
+            cgroup: self.cgroup,
             stretches_work: true,
             busy: self.cgroup.map_or(0, |cgroup| (servers.cpus.usage_at(now, cgroup).used * 1e9) as u128),
         }

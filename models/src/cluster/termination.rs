@@ -227,7 +227,9 @@ impl World {
         if is_deleted && !record.containers.any_runs() && !self.cluster.is_on_cut_off_node(pod) {
             return self.remove_pod(cx, pod);
         }
-        self.set_ready(cx, pod, false);
+        if !self.cluster.is_on_cut_off_node(pod) {
+            self.set_ready(cx, pod, false);
+        }
         if !(is_deleted || (container == MAIN && self.cluster.stays_down(pod))) {
             let backoff = self.cluster.back_off(cx.now, pod, container);
             self.cluster.schedule_container(cx, pod, container, backoff, PodEvent::Start);

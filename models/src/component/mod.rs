@@ -310,6 +310,12 @@ pub trait ComponentModel: DynClone {
         Admission::Fail(outcome)
     }
 
+    /// Whether clients try again until their timeout if the server refuses connections, as Kafka's producers do.
+    #[doc(hidden)]
+    fn has_patient_clients(&self) -> bool {
+        false
+    }
+
     /// Called when a task has completed the nested steps.
     fn leave(&mut self, _env: &mut Env<'_, '_>, _user: &AccessContext) {}
 

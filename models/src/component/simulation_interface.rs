@@ -360,7 +360,14 @@ impl<'q> Env<'_, 'q> {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
         let contention = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
-        contention / replica.settings.speed * replica.disk_slowness()
+        let (cpu, disk) = (contention / replica.settings.speed, replica.disk_slowness());
+        if disk > 1.0 { cpu.max(disk) } else { cpu }
+    }
+
+    /// Returns how much longer than usual a replica takes to flush a write.
+    pub(super) fn added_flush_time(&self, replica: ReplicaId) -> SimDuration {
+        const FLUSH: SimDuration = SimDuration::from_millis(1);
+        FLUSH.scale((self.servers[replica].disk_slowness() - 1.0).max(0.0))
     }
 
     /// Returns the speeds of a replica's CPU and GPUs, as multiples of their normal speeds.

@@ -103,6 +103,8 @@ pub(super) struct Cgroup<J> {
     /// The value of `counters.used` at which the quota of the current period is spent.
     used_max: u128,
     is_throttled: bool,
+    /// Since when a stressor has used up every period's quota, with the periods and throttled periods until then.
+    exhausted: Option<Box<(Time, u64, u64)>>,
     clock: u128,
     threads: BinaryHeap<Thread<J>>,
     /// The jobs waiting for a free event loop, each with the CPU time that it needs.
@@ -139,6 +141,7 @@ impl<J: Copy> Cgroup<J> {
             quota,
             used_max: quota.map_or(u128::MAX, |quota| quota.allowance()),
             is_throttled: false,
+            exhausted: None,
             clock: 0,
             threads: BinaryHeap::new(),
             waiting: VecDeque::new(),
@@ -231,7 +234,20 @@ impl<J: Copy> Cgroup<J> {
         counters.used += nanos * u128::from(self.rate);
         let denied = nanos * u128::from(self.full_rate().min(self.max_rate).saturating_sub(self.rate));
         *(if self.is_throttled { &mut counters.throttled } else { &mut counters.starved }) += denied;
+        if let Some(&(since, periods, throttled_periods)) = self.exhausted.as_deref()
+            && let Some(quota) = &self.quota
+        {
+            let elapsed = now.since(since).as_nanos() / quota.period.as_nanos();
+            (counters.periods, counters.throttled_periods) = (periods + elapsed, throttled_periods + elapsed);
+        }
         counters
+    }
+
+    /// Starts or stops counting every period as throttled.
+    pub(super) fn set_exhausted(&mut self, now: Time, is_exhausted: bool) {
+        let Counters { periods, throttled_periods, .. } = self.counters(now);
+        (self.counters.periods, self.counters.throttled_periods) = (periods, throttled_periods);
+        self.exhausted = is_exhausted.then(|| Box::new((now, periods, throttled_periods)));
     }
 
     /// Returns the usage counters as of the cgroup's last update.

@@ -245,6 +245,11 @@ impl Cpus {
         is_changed
     }
 
+    /// Records whether a stressor uses up the CPU limit of a cgroup. Call [`Cpus::reschedule`] afterwards.
+    pub(crate) fn set_exhausted(&mut self, now: Time, id: CgroupId, is_exhausted: bool) {
+        self.hosts[id.host as usize].scheduler.change(now, id.slot).set_exhausted(now, is_exhausted);
+    }
+
     /// Handles the CPU timer of the node that hosts cgroup `id`. Returns the cgroup that the timer was set for, and the
     /// job that has finished in it, if any. Call [`Cpus::reschedule`] for the returned cgroup afterwards.
     #[inline(always)]

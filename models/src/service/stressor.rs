@@ -8,12 +8,14 @@ use sim_core::sim::Cx;
 use sim_core::{Cores, SimDuration, Time};
 
 use super::{Replica, Servers};
-use crate::cpu::{CgroupId, CgroupSpec, Cpus, Job};
+use crate::cpu::{CgroupId, CgroupSpec, CpuUsage, Cpus, Job};
 use crate::world::World;
 
 /// More CPU time than any run has.
 const ENDLESS: SimDuration = SimDuration::from_nanos(u64::MAX / 4);
 const CORES_MAX: f64 = 1_024.0;
+/// A stressor that takes this share of a CPU limit would take more if it could, so it is throttled.
+const EXHAUSTING: f64 = 0.985;
 
 /// The stress on one container.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +34,7 @@ pub(crate) struct Stressed {
     pub(crate) share: f64,
     /// The limits of the container. `cores` is its number of threads.
     pub(crate) spec: CgroupSpec,
+    pub(crate) cgroup: Option<CgroupId>,
     /// Whether the stress makes work take longer, instead of capping the container's control group.
     pub(crate) stretches_work: bool,
     /// The busy time of the container's threads so far, in nanoseconds.
@@ -47,7 +50,7 @@ impl Stressor {
 
     /// Starts, changes or stops the stress on a container in the pod of `replica`.
     fn update(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers, replica: ReplicaId, container: Stressed) {
-        let Stressed { share, spec, stretches_work, busy } = container;
+        let Stressed { share, spec, cgroup, stretches_work, busy } = container;
         self.used = self.cpu_time(cx.now, &servers.cpus, busy);
         self.busy = busy;
         self.overlap = if stretches_work { share } else { 0.0 };
@@ -57,14 +60,19 @@ impl Stressor {
             servers.reschedule_and_wake(cx, cgroup);
             servers.cpus.remove(cgroup);
         }
-        if share == 0.0 {
-            return;
-        }
 
         let limits = [spec.limit, spec.node.map(|(_, cores)| cores)].into_iter().flatten();
         let usable =
             limits.map(|cores| cores.as_milli() as f64 / 1e3).chain(spec.cores.map(f64::from)).reduce(f64::min);
         let rate = (share * usable.unwrap_or(1.0)).clamp(1e-3, CORES_MAX);
+        if let Some((cgroup, limit)) = cgroup.zip(spec.limit) {
+            servers.cpus.set_exhausted(cx.now, cgroup, rate * 1e3 > EXHAUSTING * limit.as_milli() as f64);
+            servers.reschedule_and_wake(cx, cgroup);
+        }
+        if share == 0.0 {
+            return;
+        }
+
         let threads = rate.ceil() as u32;
         let request = Cores::milli((spec.request.as_milli() as f64 * share) as u64);
 
@@ -89,6 +97,13 @@ impl Replica {
     }
 }
 
+impl Servers {
+    /// The counters of a replica's control group, including the periods in which only its stressor ran.
+    pub(crate) fn cpu_usage_at(&self, now: Time, replica: ReplicaId) -> CpuUsage {
+        self[replica].cgroup.map(|cgroup| self.cpus.usage_at(now, cgroup)).unwrap_or_default()
+    }
+}
+
 impl World {
     /// Matches a container's stressor to its faults. The stressor runs only while the container does.
     pub(crate) fn update_stressor(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
@@ -103,6 +118,7 @@ impl World {
                 let stressed = Stressed {
                     share: replica.condition.as_ref().map_or(0.0, |condition| 1.0 - condition.cpu_left()),
                     spec: CgroupSpec { cores: replica.cores(), ..spec },
+                    cgroup: replica.cgroup,
                     stretches_work: replica.shared_cores.is_none(),
                     busy: replica.working.integral(cx.now),
                 };

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from load import CLIENT_TIMEOUT_SECONDS, WRITES_PER_SECOND
+from load import CLIENT_TIMEOUT_SECONDS, arrivals
 from schedules import Fault, Schedule, parse
 
 MEASURES = ("elections", "failed", "p99_ms")
@@ -32,8 +32,6 @@ Run = dict[str, Any]
 
 
 def fault_entry(fault: Fault) -> str:
-    # The rig's faults on one direction of a member are delays to it, and cuts. Each stream needs both directions, so a
-    # cut from a member is replayed as a cut to it, which is the direction that `member` can select.
     both_ways = str(fault.direction == "both").lower()
     what = {
         "loss": f'Loss(share: "{fault.loss:.0%}", both_ways: {both_ways})',
@@ -42,10 +40,11 @@ def fault_entry(fault: Fault) -> str:
         "pause": "Pause",
         "kill": "Crash",
     }[fault.kind]
-    source = "" if fault.kind in ("pause", "kill") else 'from: (component: "kv"),'
-    member = "" if fault.target == "all" else f"member: {fault.target.title()}"
-    times = f'when: At("{fault.start_seconds}s"), lasts: "{fault.seconds}s"'
-    return f'(what: {what}, {source} target: (component: "kv", {member}), {times})'
+    everyone = '(component: "kv")'
+    victims = everyone if fault.target == "all" else f'(component: "kv", member: {fault.target.title()})'
+    senders, target = (victims, everyone) if fault.direction == "from" else (everyone, victims)
+    source = "" if fault.kind in ("pause", "kill") else f"from: {senders},"
+    return f'(what: {what}, {source} target: {target}, when: At("{fault.start_seconds}s"), lasts: "{fault.seconds}s")'
 
 
 def overhead(baseline: list[Run]) -> str:
@@ -64,10 +63,7 @@ def scenario(schedule: Schedule, baseline: list[Run]) -> str:
     services: {{ "app": (workers: None, endpoints: {{
         "put": [Sleep({overhead(baseline)}), Use(of: "kv", to: "put")],
     }}) }},
-    workloads: {{ "users": (
-        to: "app/put", keys: Uniform(keys: 100000),
-        rate: Steps([("0s", "{WRITES_PER_SECOND}/s"), ("{schedule.seconds}s", "0/s")]),
-    ) }},
+    workloads: {{ "users": (to: "app/put", keys: Uniform(keys: 100000), arrivals: Times(file: "writes.csv")) }},
     faults: [{", ".join(map(fault_entry, schedule.faults))}],
     expect: [(slo: "users", good: "{OBJECTIVE:.0%}", within: "1s")],
 )"""
@@ -102,6 +98,7 @@ def compare(gameday: Path, recording: Path, baseline: list[Run]) -> tuple[bool, 
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(2) as pool:
         file = Path(folder, f"{schedule.name}.ron")
         file.write_text(scenario(schedule, baseline))
+        Path(folder, "writes.csv").write_text("t_s\n" + "".join(f"{time:.6f}\n" for time in arrivals(schedule)))
         runs = list(pool.map(lambda seed: simulate(gameday, file, seed), SEEDS))
         test = [str(gameday), "test", str(file)]
         is_false_pass = has_missed and subprocess.run(test, capture_output=True, cwd=folder, check=False).returncode == 0

@@ -7,10 +7,12 @@ import math
 import random
 import time
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from members import CLIENT_PORT, Cluster
 from network import client_address
+from schedules import Schedule
 
 WRITES_PER_SECOND = 20
 # The same as etcd's own timeout, which a paused member cannot enforce.
@@ -61,13 +63,20 @@ async def write(cluster: Cluster, number: int, due: float) -> Write:
     return Write((time.monotonic() - due) * 1000, error, lag_ms)
 
 
-async def send(cluster: Cluster, rng: random.Random, start: float, seconds: float) -> list[Write]:
-    writes: list[asyncio.Task[Write]] = []
-    due = start + rng.expovariate(WRITES_PER_SECOND)
-    while due < start + seconds:
-        await asyncio.sleep(due - time.monotonic())
-        writes.append(asyncio.create_task(write(cluster, len(writes), due)))
+def arrivals(schedule: Schedule) -> Iterator[float]:
+    """The times of the writes in seconds, which are the same in every run and in the replay."""
+    rng = random.Random(f"writes {schedule.seed}")
+    due = rng.expovariate(WRITES_PER_SECOND)
+    while due < schedule.seconds:
+        yield due
         due += rng.expovariate(WRITES_PER_SECOND)
+
+
+async def send(cluster: Cluster, schedule: Schedule, start: float) -> list[Write]:
+    writes: list[asyncio.Task[Write]] = []
+    for offset in arrivals(schedule):
+        await asyncio.sleep(start + offset - time.monotonic())
+        writes.append(asyncio.create_task(write(cluster, len(writes), start + offset)))
     return await asyncio.gather(*writes)
 
 

@@ -56,12 +56,11 @@ async def run(schedule: Schedule, repetition: int) -> dict[str, object]:
             raise RuntimeError(f"member {member} did not become ready: {error}")
     await asyncio.sleep(SETTLE_SECONDS)
 
-    arrivals = random.Random(f"writes {schedule.seed}")
     first_term = max(cluster.leaders())
     start = time.monotonic()
     async with asyncio.TaskGroup() as group:
         faults = [group.create_task(inject(fault, cluster, router, start)) for fault in schedule.faults]
-        sending = group.create_task(load.send(cluster, arrivals, start, schedule.seconds))
+        sending = group.create_task(load.send(cluster, schedule, start))
         await asyncio.sleep(schedule.seconds)
         elections = sum(term > first_term for term in cluster.leaders())
         writes = await sending

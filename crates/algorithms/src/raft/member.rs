@@ -1087,8 +1087,9 @@ impl Member {
         }
     }
 
-    /// Compacts all applied entries into a snapshot of `bytes`.
-    pub(super) fn replace_log_with_snapshot(&mut self, bytes: u64) {
+    /// Compacts all applied entries into a snapshot of `bytes`. Snapshots are then sent in pieces of `chunk` bytes.
+    pub(super) fn replace_log_with_snapshot(&mut self, bytes: u64, chunk: u64) {
+        self.settings.chunk = chunk;
         self.log.compact(self.applied, self.applied, bytes, 0);
     }
 
@@ -1105,6 +1106,10 @@ impl Member {
             && snapshot.last.index == index
             && (bytes > *received || bytes == 0)
         {
+            if bytes == 0 {
+                // The transfer starts again, so it need not carry a snapshot that has become obsolete.
+                *snapshot = *self.log.snapshot();
+            }
             *received = bytes;
             self.send_chunk(cx, from);
         }

@@ -17,7 +17,22 @@ pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Vec<Expose
         _ => None,
     });
     let failovers = pools.filter_map(|(pool, server)| followed_failover(layout, replication, pool, server));
-    failovers.chain(full_node(layout, replication)).collect()
+    failovers.chain(full_node(layout, replication)).chain(saturated_servers(layout, replication)).collect()
+}
+
+/// A simulated broker, shared cache or store has no queue that could grow while it is slow.
+fn saturated_servers(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
+    let mut gaps = Vec::new();
+    for name in layout.scenario.components.keys() {
+        if replication.measure.cluster.mechanisms.contains_key(&Mechanism::SaturatedServer(layout.component(name))) {
+            let message =
+                format!("a fault slows {name} down so much that it may saturate, and its capacity is not modelled");
+            let help = "model its server as a service with `Work` steps, or use Latency if you know that it keeps up";
+            let problem = Problem::new(Code::Unmeasured, format!("components.{}", key(name)), message).help(help);
+            gaps.push(ExposedGap::new(ConditionKind::Gap, problem));
+        }
+    }
+    gaps
 }
 
 /// A simulated node that runs out of memory only loses a container. A real one can stall, and lose all its pods.

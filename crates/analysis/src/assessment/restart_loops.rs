@@ -1,4 +1,5 @@
-//! Detects pods that keep restarting or being deleted, even if the other pods of their service hide that from its callers.
+//! Detects pods that keep restarting or being deleted, and Raft members that keep restoring snapshots, even if their
+//! peers hide that from clients.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +8,7 @@ use gameday_spec::layout::Layout;
 use gameday_spec::schema::Service;
 use models::cluster::{FailedStart, PendingStart, ReplicaSetId};
 use models::gitops::{Drift, SelfHeal};
+use models::requests::attribution::Mechanism;
 use models::self_healing::{Affected, Incident};
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
@@ -49,7 +51,22 @@ pub(super) fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<Hidd
         let stuck = || subject.stuck_pod(&starts).or_else(|| subject.unready_pod(&pending)).filter(|_| is_judged);
         subject.crash_loop(restarts).filter(|_| is_wanted).or_else(stuck)
     });
-    loops.chain(reverted_autoscalers(layout, replication)).collect()
+    loops.chain(reverted_autoscalers(layout, replication)).chain(snapshot_loops(layout, replication)).collect()
+}
+
+/// The stores with a member that has needed one snapshot after another, and has not stopped.
+fn snapshot_loops(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
+    let mut found = Vec::new();
+    for name in layout.scenario.components.keys() {
+        let times = replication.measure.cluster.mechanisms.get(&Mechanism::SnapshotLoop(layout.component(name)));
+        if let Some([.., previous, last]) = times.map(Vec::as_slice)
+            && replication.end.since(*last) < last.since(*previous) * 2
+        {
+            let message = format!("a member of {name} needs one snapshot after another, and does not catch up");
+            found.push(HiddenOutage::new(None, name, message, None));
+        }
+    }
+    found
 }
 
 /// Whether the released version of `set` has at some time had as many ready pods as its service wanted.

@@ -21,7 +21,7 @@ use sim_core::results::DegradedPeriod;
 use super::Replication;
 
 /// The faults that the query of an autoscaler notices. It does not notice a slow source.
-const FAIL_METRIC_QUERIES: [&str; 5] = ["Crash", "DeletePods", "Pause", "Errors", "Partition"];
+const FAIL_METRIC_QUERIES: [&str; 7] = ["Latency", "Loss", "Crash", "DeletePods", "Pause", "Errors", "Partition"];
 
 /// One injection of a fault, or one execution of an action.
 struct Firing<'a> {
@@ -97,7 +97,9 @@ impl MissDetector<'_> {
         let has_members = !self.replication.measure.cluster.leaders.is_empty();
         firing.victims == 0
             && match self.spec.what.hits() {
-                Hits::Messages | Hits::Calls | Hits::Named => self.spec.target.member.is_some(),
+                Hits::Messages | Hits::Calls | Hits::Named => {
+                    self.spec.target.member.or(self.spec.from.member).is_some()
+                }
                 // If the scenario has Raft members, assume that a zone or region fault had a target. The members go
                 // down with their zone, but are not counted among the fault's victims.
                 Hits::Zones | Hits::Regions if has_members => false,

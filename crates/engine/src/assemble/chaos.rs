@@ -48,6 +48,9 @@ impl Assembly<'_> {
             if let Some(member) = spec.target.member {
                 world.set_target_member(id, member);
             }
+            if let Some(member) = spec.from.member {
+                world.set_sending_member(id, member);
+            }
             if let Some(container) = &spec.target.container {
                 world.set_target_container(id, container);
             }

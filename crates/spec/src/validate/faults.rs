@@ -183,8 +183,11 @@ impl Check<'_> {
         if injection.from.count.is_some() || injection.from.percent.is_some() {
             self.invalid(&from, "`count` and `percent` are allowed only in `target`, not in `from`");
         }
-        if injection.from.member.is_some() {
-            self.invalid(&format!("{from}.member"), "`member` is allowed only in `target`, not in `from`");
+        if messages && injection.from.member.is_some() && !self.is_remote(injection.from) {
+            self.members(injection, &from, injection.from);
+        }
+        if injection.from.member.is_some() && injection.from == injection.target {
+            self.invalid(&from, "`from` and `target` can select the same member; use `Number` for two followers");
         }
         if injection.target.workload.is_some() && hits != Hits::Messages {
             self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));
@@ -207,7 +210,9 @@ impl Check<'_> {
         }
         match hits {
             _ if self.is_remote(injection.target) => self.remote(injection, &target, injection.target),
-            _ if hits.are_members() || injection.target.is_outside_pods() => self.members(injection),
+            _ if hits.are_members() || injection.target.is_outside_pods() => {
+                self.members(injection, &target, injection.target)
+            }
             Hits::Named if *injection.target != Target::default() => {
                 self.invalid(
                     &target,
@@ -265,12 +270,15 @@ impl Check<'_> {
     }
 
     /// Checks a fault that targets the members of a consensus group. The group is the target component's, or else the
-    /// control plane's.
-    fn members(&mut self, injection: &InjectionSpec<'_>) {
+    /// control plane's. `selector` is the fault's `target` or `from`, and `target` is that field's path.
+    fn members(&mut self, injection: &InjectionSpec<'_>, target: &str, selector: &Target) {
         let path = &injection.path;
         let name = injection.kind;
-        let target = format!("{path}.target");
-        let (owner, group) = match &injection.target.component {
+        if selector.member.is_some() && selector.service.is_some() {
+            let message = "`member` selects a Raft member, and a service has none; select a pod with `pod`";
+            return self.invalid(&format!("{target}.member"), message);
+        }
+        let (owner, group) = match &selector.component {
             Some(of) => (format!("{of:?}"), self.scenario.components.get(of).and_then(|component| component.group())),
             None => ("the control plane".to_owned(), self.scenario.raft_group()),
         };
@@ -279,20 +287,20 @@ impl Check<'_> {
             let help = "set `cluster: (control_plane: Raft(members: 3))`, or select a Store: `target: (component: …)`";
             return self.advise(Code::InvalidValue, format!("{path}.{}", injection.field), message, help);
         };
-        let Target { component, member, region, zone, count, .. } = injection.target.clone();
+        let Target { component, member, region, zone, count, .. } = selector.clone();
         if !injection.what.befalls_members() {
             self.invalid(&format!("{target}.component"), format!("{name} cannot target consensus group members"));
         }
-        if *injection.target != (Target { component, member, region, zone, count, ..Target::default() }) {
+        if *selector != (Target { component, member, region, zone, count, ..Target::default() }) {
             self.invalid(
-                &target,
+                target,
                 format!(
                     "{name} selects members by role, so `target` accepts only `component`, `member`, `region`, \
                      `zone` and `count`"
                 ),
             );
         }
-        self.member_choice(&target, injection.target, group.members);
+        self.member_choice(target, selector, group.members);
         if count.is_some_and(|count| count > group.members) {
             self.invalid(
                 &format!("{target}.count"),

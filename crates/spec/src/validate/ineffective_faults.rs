@@ -4,21 +4,19 @@
 //! the run.
 
 use models::chaos::Hits;
-use models::component::database::failover::Failover;
 use models::component::database::replication::Replication;
 use models::requests::attribution::Kind;
 use models::spec::CallPolicy;
 use models::spec::Component;
-use models::spec::{Disruption, Impact, Prerequisite, Properties, ReplicationReach};
+use models::spec::{Disruption, Prerequisite, Properties, ReplicationReach};
 use sim_core::Distribution;
 
+use super::late_heartbeats::{NO_FAILOVER, may_cause_failover, may_expel_consumers};
 use crate::inputs::Inputs;
 use crate::layout::{Caller, Layout, each_call};
 use crate::schema::{Fault, Scenario, Service, Step, Target, split_reference, walk};
 use crate::text::{Code, Problem};
 
-/// Up to this share of lost packets, TCP delivers heartbeats in time.
-const HARMLESS_LOSS: f64 = 0.05;
 /// Up to this drift, a lease lasts about as long as it should.
 const HARMLESS_DRIFT: f64 = 0.1;
 
@@ -52,6 +50,11 @@ pub(super) fn by_fault(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Prob
             ));
         } else if let Some((name, help)) = check.unaffected_replication() {
             let message = format!("the effect of {kind} on the replication of {name} is not modelled");
+            problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
+        } else if let Some(name) = check.unaffected_heartbeats() {
+            let message =
+                format!("the effect of {kind} on the heartbeats of the consumers of {name:?} is not modelled");
+            let help = "use Partition to test consumers that time out";
             problems.push((index, Problem::new(Code::Unmeasured, path, message).help(help)));
         } else if let Some(name) = check.unaffected_leases() {
             let message = format!("the effect of a drifting clock on the leases in {name:?} is not modelled");
@@ -101,7 +104,7 @@ impl EffectCheck<'_> {
         if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
             return self.no_effect_on_component(name);
         }
-        if target.member.is_some() {
+        if target.member.or(from.member).is_some() {
             return None;
         }
         // Do not warn about a fault that targets a sidecar: validation has already checked that it can affect that
@@ -113,6 +116,7 @@ impl EffectCheck<'_> {
             return None;
         }
         let (is_inert, reason, help) = match self.properties.needs? {
+            Prerequisite::Sleep if self.has_replicated_disks() => return None,
             Prerequisite::Sleep => (
                 !self.has_step(|step| matches!(step, Step::Sleep(_))),
                 "it slows down `Sleep` steps, and the target has none",
@@ -154,6 +158,14 @@ impl EffectCheck<'_> {
             Prerequisite::ApiCapacity => return None,
         };
         is_inert.then_some((reason, help))
+    }
+
+    /// Whether the target is a whole zone or region in a scenario with Raft members.
+    fn has_replicated_disks(&self) -> bool {
+        let Target { region, zone, .. } = self.fault.target.clone();
+        let has_store = self.scenario.components.values().any(|component| component.group().is_some());
+        let is_located = region.is_some() || zone.is_some();
+        has_store && is_located && self.fault.target == Target { region, zone, ..Target::default() }
     }
 
     /// Whether the target's CPU usage matters to other pods, an autoscaler or an alert.
@@ -251,35 +263,36 @@ impl EffectCheck<'_> {
                 let selects = |side: &Target| {
                     let mut services = self.services(side).into_iter().map(|(_, service)| service);
                     side.workload.is_none()
-&& !side.is_outside_pods()
+                        && !side.is_outside_pods()
                         && services.any(|host| self.scenario.keeps(host, name) && self.is_replicated(host, name, side))
                 };
                 let help = if reaches == ReplicationReach::Nothing {
-    Some("only Latency, Loss, Reordering and Partition affect the messages between its replicas")
-} else {
-    self.may_cause_failover(component).then_some("its writes are delayed, but late heartbeats cause no failover; use Partition, or `Lease` failover")
-};
-help.filter(|_| selects(target) && selects(from))
+                    Some("only Latency, Loss, Reordering and Partition affect the messages between its replicas")
+                } else {
+                    may_cause_failover(component, &self.properties.impacts).then_some(NO_FAILOVER)
+                };
+                help.filter(|_| selects(target) && selects(from))
             };
             help.map(|help| (format!("{name:?}"), help))
         })
     }
 
-    /// Whether the fault is severe enough for the real replicas of a database to take their leader for dead.
-    fn may_cause_failover(&self, component: &Component) -> bool {
-        let Component::Database(database) = component else { return false };
-        let Replication::Leader(leader) = &database.replication else { return false };
-        let timeout = match &leader.failover {
-            Failover::Raft(raft) => raft.0.election_timeout.0,
-            Failover::RedisCluster(cluster) => cluster.node_timeout,
-            _ => return false,
-        };
-
-        self.properties.impacts.iter().any(|impact| match impact {
-            Impact::Delay(seconds) => *seconds >= timeout.as_secs_f64() / 4.0,
-            Impact::PacketLoss(share) => *share > HARMLESS_LOSS,
-            _ => false,
-        })
+    /// Finds a broker whose consumers this network fault may keep from sending heartbeats in time.
+    fn unaffected_heartbeats(&self) -> Option<&String> {
+        let Fault { what, target, from, .. } = self.fault;
+        let mut brokers = self.scenario.components.iter().filter(|_| what.hits() == Hits::Messages);
+        let (name, _) = brokers.find(|(name, component)| {
+            let has_broker = |side: &Target| side.component.as_ref() == Some(name) || *side == Target::default();
+            let has_consumer = |side: &Target| {
+                let consumes = |service: &str| component.calls().iter().any(|(_, to)| split_reference(to).0 == service);
+                side.workload.is_none()
+                    && !side.is_outside_pods()
+                    && self.services(side).iter().any(|(name, _)| consumes(name))
+            };
+            may_expel_consumers(component, &self.properties.impacts)
+                && (has_broker(target) && has_consumer(from) || has_broker(from) && has_consumer(target))
+        })?;
+        Some(name)
     }
 
     /// Whether the service `host` keeps several copies of each shard of `database`. If the fault selector `side` names

@@ -13,6 +13,7 @@ pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
         gaps.extend(connections_to_lost_primary(scenario, index, fault));
         gaps.extend(slow_metric_source(scenario, index, fault));
     }
+    gaps.extend(super::late_heartbeats::gaps(scenario));
     gaps.extend(locking_migrations(scenario));
     gaps
 }
@@ -56,7 +57,7 @@ fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault)
     is_exposed.then(|| gap(format!("faults[{index}].what"), message, help, name, Exposure::Fault))
 }
 
-/// The queries of an autoscaler take no time, so they never time out.
+/// The source of a metric needs no time for a query, so only the network can make one time out.
 fn slow_metric_source(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
     let is_slow = fault.what.properties().slowdown.is_some();
     let source = fault.target.service.as_deref().filter(|_| is_slow)?;

@@ -24,6 +24,7 @@ mod gaps;
 mod gitops;
 mod ineffective_faults;
 mod initial_state;
+mod late_heartbeats;
 mod late_peaks;
 mod limitations;
 mod millicores;

@@ -16,7 +16,10 @@ use crate::world::World;
 
 /// Slow disks: I/O waits (`Sleep` steps) take longer by this factor, as in `DiskStress(10.0)`.
 ///
-/// Limitations: waits that have already started keep their length.
+/// On a zone or a region, it also slows the disks of the Raft members there.
+///
+/// Limitations: waits that have already started keep their length. A database follower is taken to need 1ms to flush a
+/// write.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct DiskStress(pub f64);
@@ -50,5 +53,9 @@ impl Disrupt for DiskStress {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Disk(self.0));
         world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Disk(self.0));
+    }
+
+    fn includes_members(&self) -> bool {
+        true
     }
 }

@@ -5,23 +5,19 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Recordings, SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, forward_check};
 
-use crate::chaos::network_rules::Disturbance;
 use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
-use crate::consensus::MemberFault;
 use crate::service::Effect;
 use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
-
-/// The time that a server without pods needs for one message.
-const MESSAGE_WORK: SimDuration = SimDuration::from_micros(200);
 
 /// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
 /// `Sleep` steps do too.
 ///
 /// Limitations: work that has already started keeps its speed. A Raft member, a broker or a shared cache is taken to need
-/// 200us per message, plus a member's `sync`. That time grows by the factor, but such a server never saturates.
+/// 200us per message, plus a member's `sync`. That time grows by the factor. If it would saturate the server, the run is
+/// inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Slow(pub f64);
@@ -63,15 +59,6 @@ impl Disrupt for Slow {
             return world.slow_servers(cx, injection, self.0);
         }
         world.apply_effect(cx, injection, Effect::Slow(self.0));
-    }
-}
-
-impl World {
-    /// Slows the injection's Raft members or remote component down by `factor`.
-    pub(super) fn slow_servers(&mut self, cx: &mut Cx<'_, World>, injection: &Injection, factor: f64) {
-        let delay = Distribution::Constant(MESSAGE_WORK.scale(factor - 1.0)).sampler(&Recordings::default());
-        self.disturb_network(cx, injection, false, Disturbance::Latency { delay, share: 1.0 });
-        self.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Disk(factor));
     }
 }
 

@@ -269,7 +269,7 @@ impl<R: Rules> Pool<R> {
         // network faults cannot target.
         let added = self.owner.map_or(SimDuration::ZERO, |owner| {
             let rng = RequestRng::new(env.identity(owner)).branch(env.now.as_nanos());
-            env.message_delays().round_trips(common.config.round_trips, Side::Replica(owner), Side::Replica(to), rng)
+            env.message_delays().connect(common.config.round_trips, Side::Replica(owner), Side::Replica(to), rng)
         });
         let is_reachable = env.are_connected(self.owner, to) && added <= common.config.connect_timeout;
         let round_trip = env.travel(env.place(self.at), env.place(to)) * 2;

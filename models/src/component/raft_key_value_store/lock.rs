@@ -24,7 +24,7 @@ use sim_core::rng::{Draw, hash_words};
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
-use crate::chaos::{Side, Transmission};
+use crate::chaos::Side;
 use crate::component::{AccessContext, Env};
 
 /// A hash salt that separates election keys from request keys.
@@ -161,7 +161,10 @@ impl StoreState {
         let Claim { client, holder, .. } = self.locks.claims[&id];
         let is_awake = holder == Holder::Alive && !env.is_paused(client.replica);
         let lease = self.settings.lease;
-        let is_renewed = is_awake && self.delay_to_leader(env, client.replica) < lease / 3;
+        // A service's leader gives up on a renewal when the next is due. etcd's client waits until the lease ends.
+        let patience = if client.does == CAMPAIGN { lease / 3 } else { lease * 2 / 3 };
+        let is_heard = (is_awake || holder == Holder::Left) && self.delay_to_leader(env, client.replica) < patience;
+        let is_renewed = is_awake && is_heard;
         let claim = self.locks.claims.get_mut(&id).expect("the claim is active");
         if is_renewed || self.group.leader().is_none() {
             claim.until = env.now + lease;
@@ -179,7 +182,10 @@ impl StoreState {
         let left = claim.until.since(env.now);
         let next = if left.as_nanos() > 0 { left.min(lease / 3) } else { lease / 3 };
         claim.lease_timer = Some(env.after(next, id * KINDS + LEASE));
-        if left.as_nanos() == 0 || claim.holder == Holder::Left {
+        if left.as_nanos() == 0 && holder == Holder::Left && !is_heard {
+            claim.holder = Holder::Dead(env.now);
+        }
+        if left.as_nanos() == 0 || holder == Holder::Left && is_heard {
             self.end_claim(id);
         }
     }
@@ -222,14 +228,11 @@ impl StoreState {
         let place = self.group.place(leader);
         let travel = env.travel(env.place(replica), place);
 
-        let message = Transmission::new(
-            Side::Replica(replica),
-            env.member_side(leader, place),
-            travel * 2,
-            self.losses.branch(id),
-        );
-        let delay = travel + env.message_delays().one_way(&message).unwrap_or(self.settings.lease);
-        env.after(delay, id * KINDS + LEAVES);
+        // A release that does not get through is repeated at each check of the lease.
+        let delay = self.delay_to_leader(env, replica);
+        if delay < self.settings.lease {
+            env.after(travel + delay, id * KINDS + LEAVES);
+        }
     }
 
     /// Makes a replica a candidate in its service's leader election, if there is one. Called when the replica starts to

@@ -262,6 +262,9 @@ impl StoreState {
         let member = member.expect("the operation was sent to a member");
         let leader = self.group.member(member).leader();
         let hangs = |id: MemberId| self.group.is_stalled(id) || self.group.is_paused(id);
+        if self.group.leader().is_some_and(|id| leader.is_none() && !self.group.reaches(id, member)) {
+            env.note_mechanism(Mechanism::IsolatedMember);
+        }
         match client.does {
             _ if self.group.is_paused(member) => env.note_mechanism(Mechanism::PausedMember),
             PEEK => self.respond(env, id),

@@ -27,7 +27,8 @@ pub struct Snapshots {
     pub send_per_second: Bytes,
     /// Bytes that a follower restores per second. Default: 100MB.
     pub restore_per_second: Bytes,
-    /// Whether the leader keeps its log while a follower receives a snapshot, as etcd does. Default: false, as in Consul.
+    /// Whether the leader keeps its log until a follower has received and restored a snapshot. etcd keeps it only until
+    /// 30s after the transfer, so leave this off if its restore takes longer. Default: false, as in Consul.
     pub hold_log: bool,
 }
 

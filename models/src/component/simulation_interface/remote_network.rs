@@ -2,6 +2,7 @@
 //!
 //! A task enters a remote component only after its request has crossed the network. While the component is down or
 //! partitioned, the request is retransmitted until the client's timeout, and sent again as soon as the link recovers.
+//! A crashed process refuses the request instead.
 //! Without faults and without an explicit location, the task enters immediately and no event is scheduled.
 //!
 //! Not modelled: a request that takes effect although its client times out. The whole round trip is simulated before
@@ -19,6 +20,7 @@ use sim_core::{EventHandle, SimDuration, Time};
 use super::Env;
 use crate::chaos::{Fate, Side, Transmission};
 use crate::component::{AccessContext, Admission, ComponentModel, Host};
+use crate::requests::attribution::Mechanism;
 use crate::world::Subsystem;
 
 /// The branch of a request's random stream that is reserved for the network, so that network draws do not change the
@@ -186,11 +188,22 @@ impl Env<'_, '_> {
     /// Transmits a request that was first sent at `sent`.
     #[cold]
     fn transmit(&mut self, model: &mut dyn ComponentModel, user: &AccessContext, sent: Time) -> Admission {
+        if sent == self.now && self.links.slow_servers.count(self.now, self.id) {
+            self.note_mechanism(Mechanism::SaturatedServer);
+        }
         let Some(server) = self.server() else {
             return self.deliver(sent, |env| model.enter(env, user));
         };
         let now = self.now;
-        let trip = self.trip(user, server);
+        let has_crashed = !self.is_up() && self.hosts.has_machine(self.id);
+        let trip = if has_crashed
+            && !model.has_patient_clients()
+            && !self.are_partitioned(Side::Replica(user.replica), server.0)
+        {
+            Trip::Fails(self.network.round_trip(self.route(user, server.1)), Outcome::Refused)
+        } else {
+            self.trip(user, server)
+        };
         let (at, next) = match trip {
             Trip::Takes(SimDuration::ZERO) => return self.deliver(sent, |env| model.enter(env, user)),
             Trip::Takes(time) => (now + time, Next::Arrive),

@@ -250,6 +250,10 @@ impl ComponentModel for Consumers {
         Admission::PassOver
     }
 
+    fn has_patient_clients(&self) -> bool {
+        true
+    }
+
     fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
         self.outbox.hold(env, user, outcome)
     }

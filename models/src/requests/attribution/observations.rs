@@ -35,6 +35,10 @@ pub enum Mechanism {
     LateMessages(ComponentId),
     /// An operation waits at a paused member of this store.
     PausedMember(ComponentId),
+    /// An operation waits at a member of this store that does not know its leader.
+    IsolatedMember(ComponentId),
+    /// A fault slows this component down so much that its real servers may not keep up.
+    SaturatedServer(ComponentId),
     /// An autoscaler queries this service for a metric.
     MetricQuery(ServiceId),
     /// The autoscaler of `scaled` gets no value from `source`.

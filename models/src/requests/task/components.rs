@@ -178,6 +178,7 @@ impl World {
             Admission::Wait => return self.note_wait(cx.now, id, component),
             Admission::GoIn | Admission::PassOver => return,
             Admission::Fail(Outcome::Timeout | Outcome::Lost) => Kind::Network,
+            Admission::Fail(Outcome::Refused) if !self.chaos.for_components().1.is_up(component) => Kind::Refused,
             Admission::Fail(Outcome::Refused) => Kind::Certificate,
             Admission::Fail(Outcome::Error) => Kind::Error,
             Admission::Fail(_) => Kind::Rejected,

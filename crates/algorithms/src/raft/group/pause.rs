@@ -49,6 +49,9 @@ impl<W: Watch> Group<W> {
         let clock = &mut self.hosts[id.index()].clock;
         clock.showed = clock.shows(pause.since);
         clock.since = clock.since.max(self.now);
+        if let Some(transfers) = &mut self.transfers {
+            transfers.postpone(id, pause.since, self.now);
+        }
 
         for event in pause.held {
             self.queue.push(self.now, event);

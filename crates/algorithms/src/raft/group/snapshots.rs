@@ -12,6 +12,8 @@ use crate::raft::{Body, Index, MemberId, Message};
 
 /// The payload of one TCP packet, in bytes.
 const PACKET: f64 = 1_448.0;
+/// The most that TCP sends in one round trip, with Linux's default `tcp_wmem`.
+const WINDOW: u64 = 4 << 20;
 
 /// The speeds of snapshots in bytes per second, and the chunk that each member was last sent.
 #[derive(Clone, Debug)]
@@ -32,6 +34,13 @@ impl Transfers {
     pub(super) fn abort(&mut self, receiver: MemberId) {
         self.latest[receiver.index()] = None;
     }
+
+    /// Extends the transfer to a member that was paused from `since` until `now`.
+    pub(super) fn postpone(&mut self, receiver: MemberId, since: Time, now: Time) {
+        if let Some(chunk) = self.latest[receiver.index()].as_mut().filter(|chunk| chunk.done > since) {
+            chunk.done = now + chunk.done.since(since);
+        }
+    }
 }
 
 impl<W: Watch> Group<W> {
@@ -42,15 +51,16 @@ impl<W: Watch> Group<W> {
         self.transfers = Some(Transfers { send_rate, restore_rate, latest: vec![None; self.hosts.len()] });
         self.connections.are_inspected = true;
         for host in &mut self.hosts {
-            host.member.replace_log_with_snapshot(bytes);
+            host.member.replace_log_with_snapshot(bytes, WINDOW);
         }
     }
 
     /// Holds back a chunk of a snapshot for as long as it takes. Returns the message if it can be sent now.
     pub(super) fn pace(&mut self, from: MemberId, to: MemberId, message: Message) -> Option<Message> {
         let Body::Chunk { snapshot, offset, bytes } = message.body else { return Some(message) };
+        let round_trip = (self.latency(from, to) * 2).as_secs_f64();
         // TCP's throughput under loss (Mathis et al., 1997).
-        let tcp_rate = PACKET / (self.latency(from, to) * 2).as_secs_f64() * (1.5 / self.loss(from, to)).sqrt();
+        let tcp_rate = PACKET / round_trip * (1.5 / self.loss(from, to)).sqrt();
         let Some(transfers) = &mut self.transfers else { return Some(message) };
 
         // The leader repeats a chunk with every heartbeat.
@@ -59,7 +69,8 @@ impl<W: Watch> Group<W> {
             return (chunk.done <= self.now).then_some(message);
         }
 
-        let mut seconds = bytes as f64 / transfers.send_rate.min(tcp_rate);
+        // A real sender does not stop while it waits for the acknowledgement of a chunk.
+        let mut seconds = (bytes as f64 / transfers.send_rate.min(tcp_rate) - round_trip).max(0.0);
         if offset + bytes == snapshot.bytes {
             seconds += snapshot.bytes as f64 / transfers.restore_rate * self.hosts[to.index()].disk_slowness;
         }
@@ -74,7 +85,7 @@ impl<W: Watch> Group<W> {
     /// Sends a chunk whose time has passed, unless its transfer was abandoned.
     pub(super) fn send_paced(&mut self, Envelope { from, to, message }: Envelope) {
         let latest = self.transfers.as_ref().and_then(|transfers| transfers.latest[to.index()]);
-        if latest.is_some_and(|chunk| chunk.done == self.now) {
+        if latest.is_some_and(|chunk| chunk.done == self.now) && !self.is_paused(to) {
             self.send_on_stream(from, to, message);
         }
     }

@@ -33,7 +33,7 @@ impl Analysis<'_> {
             return;
         }
         // Do not blame the component's load for these kinds of failure, because such requests never reached it.
-        if matches!(kind, Kind::Network | Kind::Certificate | Kind::Error) {
+        if matches!(kind, Kind::Network | Kind::Certificate | Kind::Refused | Kind::Error) {
             return;
         }
         let component = &self.layout.scenario.components[usize::from(id.0)];

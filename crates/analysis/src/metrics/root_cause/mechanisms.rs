@@ -53,6 +53,10 @@ impl Analysis<'_> {
                     "the leader compacts its log, except for `group.raft.trailing` entries, before each is restored";
                 Some(self.finding("snapshot loop", at, claim, vec![Evidence::Seen(evidence.to_owned())]))
             }
+            Mechanism::IsolatedMember(of) if of == id => {
+                let claim = format!("clients keep using a member of {store} that is cut off from the leader");
+                Some(self.finding("isolated member", at, claim, Vec::new()))
+            }
             Mechanism::PausedMember(of) if of == id => Some(self.finding(
                 "paused member",
                 at,

@@ -4,6 +4,7 @@ mod cluster_messages;
 mod every_message;
 mod every_target;
 mod raft_members;
+mod stateful_servers;
 
 use sim_core::results::Results;
 
@@ -82,7 +83,7 @@ fn a_lookup_in_an_unreachable_cache_times_out_and_counts_as_a_cache_miss() {
 
 #[test]
 fn requests_fail_while_a_required_cache_is_unavailable() {
-    for what in ["LoseNodes", r#"Errors("100%")"#, "ExpiredCertificate"] {
+    for what in ["LoseNodes", "Crash", r#"Errors("100%")"#, "ExpiredCertificate"] {
         let results = run("shared-cache", &[&fault(what, PAGES), "components.pages.required=true"]);
         assert_near(errors(&results, "users"), 33.0, 5.0);
         assert_eq!(results.troubles[0].why.chain.last().unwrap().at, "pages", "{what}");

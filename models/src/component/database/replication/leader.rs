@@ -271,16 +271,16 @@ impl SingleLeader {
         }
     }
 
-    /// Draws what the network adds to the next message from the leader to a follower.
+    /// Draws what faults add to the next message from the leader to a follower, and to its acknowledgement.
     fn draw_delays(&mut self, env: &Env<'_, '_>, members: &Members, id: CopyId, rng: RequestRng) {
         let Some((leader, follower)) = self.copies.leader().and_then(|leader| members.get(leader)).zip(members.get(id))
         else {
             return;
         };
         let gap = env.now.since(self.written_at);
-        let added =
+        let [there, back] =
             env.added_delays(env.message_delays(), (leader.replica, follower.replica), gap, rng.branch(id.0.into()));
-        self.copies.set_added_delays(id, added);
+        self.copies.set_added_delays(id, [there, back + env.added_flush_time(follower.replica)]);
     }
 
     /// Applies the `persistence` setting to a replica that is about to stop or restart. Unsaved writes are lost at the

@@ -42,6 +42,30 @@ fn delay_beyond_the_timeout_of_a_liveness_probe_restarts_the_pods() {
 }
 
 #[test]
+fn one_lost_syn_fails_a_probe() {
+    let probes = r#"probes: (readiness: (period: "2s"))"#;
+    let passed = |what: &str| api(&run(probes, &format!("what: {what}, {API}"), ""), "probes.readiness.ok");
+    assert_near(passed(r#"Loss(share: "30%")"#) / passed("Slow(1.1)"), 1.0 - 0.3 * 0.7, 0.04);
+}
+
+#[test]
+fn stress_that_uses_up_a_cpu_limit_is_throttled() {
+    let results = run(r#"pod: (cpu: "500m", cpu_limit: "500m")"#, &format!(r#"what: CpuStress("100%"), {API}"#), "");
+    assert!(api(&results, "cpu.throttled") >= 70.0);
+}
+
+#[test]
+fn a_second_partition_does_not_heal_the_nodes_of_the_first() {
+    let first = "what: Partition, target: (zone: 1)";
+    let both = format!(r#"{first}), (when: At("3min"), lasts: "5min", what: Partition, target: (zone: 2)"#);
+    let unready = |faults: &str| {
+        let results = run("", faults, "");
+        value(&results, "cluster", "", "nodes") - value(&results, "cluster", "", "nodes.ready")
+    };
+    assert_near(unready(&both), unready(first), 0.05);
+}
+
+#[test]
 fn an_autoscaler_sees_cpu_stress() {
     for cpu in ["workers: 64, cores: 2", "workers: 2"] {
         let service = format!(r#"{cpu}, pod: (cpu: "2"), autoscaler: Hpa(min: 3, max: 20, cpu: "40%")"#);

@@ -165,6 +165,7 @@ fn no_effect((name, layer): (&str, Layer), target: Target, message: Message) -> 
     let is_on_path = match (target, message) {
         (_, Request) | (Target::Members, Raft | StoreLease) => true,
         (Target::Link | Target::Members | Target::Component, _) => false,
+        (Target::Zone, Raft) if name == "DiskStress" => true,
         (Target::Zone, Raft | NodeLease) => matches!(layer, Layer::Packets | Layer::Machine),
         (Target::Pods, Raft) => false,
         (Target::Pods, NodeLease) => layer == Layer::Machine,
@@ -177,7 +178,7 @@ fn no_effect((name, layer): (&str, Layer), target: Target, message: Message) -> 
     match (name, layer, message) {
         ("Disconnect", _, Request) => Some("Only requests on persistent connections are affected."),
         (_, _, Request) => None,
-        ("CpuStress" | "DiskStress", _, Raft | StoreLease) if target == Target::Members => {
+        ("CpuStress" | "DiskStress", _, Raft | StoreLease) if target == Target::Members || message == Raft => {
             Some("Heartbeats and renewals need no disk and little CPU. Writes do.")
         }
         _ if target == Target::Members => None,
@@ -188,6 +189,7 @@ fn no_effect((name, layer): (&str, Layer), target: Target, message: Message) -> 
         }
         (_, Layer::Calls, _) => Some(ONLY_CALLS),
         (_, Layer::Handlers, Probe | Replication) => None,
+        (_, Layer::Handlers, Message::Scrape) => Some("A scrape fails only if it queues behind requests for 10 s."),
         (_, Layer::Handlers, _) => Some("The message does not pass through the handlers of requests."),
         _ => None,
     }

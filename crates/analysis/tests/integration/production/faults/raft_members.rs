@@ -133,8 +133,8 @@ fn a_member_that_cannot_exist_is_rejected() {
         (r#"target: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
         (r#"target: (component: "kv", member: Follower, count: 3)"#, "followers is 2"),
         (r#"target: (component: "kv", member: Leader, count: 2)"#, "selects one member"),
-        (r#"target: (service: "app", member: Leader)"#, "requires a consensus group"),
-        (r#"from: (component: "kv", member: Leader)"#, "only in `target`"),
+        (r#"target: (service: "app", member: Leader)"#, "a service has none"),
+        (r#"from: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
     ];
     for (selector, expected) in cases {
         let errors = try_run(&format!(r#"faults: [(what: Partition, when: At("1s"), {selector})]"#)).err().unwrap();
@@ -162,6 +162,42 @@ fn a_new_member_waits_for_its_snapshot() {
     let replaced: f64 = journal.iter().find(|entry| entry[1] == "replaced").unwrap()[0].parse().unwrap();
     super::assert_near(replaced, 10.0 + 1.0 + 10.0 + 20.0, 3.0);
     assert_eq!((store(&results, "snapshots"), store(&results, "violations")), (1.0, 0.0));
+}
+
+#[test]
+fn a_paused_member_does_not_restore_its_snapshot() {
+    let target = r#"target: (component: "kv", member: Number(1))"#;
+    let fields = format!(
+        r#"actions: [(do: Replace(boot: "1s"), {target}, when: At("10s"))],
+        faults: [(what: Pause, {target}, when: At("30s"), lasts: "80s")]"#
+    );
+    let results = try_run_store(r#"snapshots: (size: "1GB", restore_per_second: "50MB")"#, &fields).unwrap();
+
+    let journal = results.entries("journal", ["t_s", "what"]);
+    let replaced: f64 = journal.iter().find(|entry| entry[1] == "replaced").unwrap()[0].parse().unwrap();
+    super::assert_near(replaced, 10.0 + 1.0 + 10.0 + 20.0 + 80.0, 3.0);
+}
+
+#[test]
+fn an_interrupted_transfer_restarts_with_the_current_snapshot() {
+    let store_settings = r#"group: (raft: (trailing: 100)), snapshots: (size: "1GB", every: 500, hold_log: true)"#;
+    let crash = r#"what: Crash, target: (component: "kv", member: Number(1))"#;
+    let faults =
+        format!(r#"faults: [({crash}, when: At("10s"), lasts: "25s"), ({crash}, when: At("40s"), lasts: "80s")]"#);
+    assert_eq!(store(&try_run_store(store_settings, &faults).unwrap(), "snapshots"), 1.0);
+}
+
+#[test]
+fn a_cut_can_start_at_a_member() {
+    let cut = r#"what: Partition(one_way: true), from: (component: "kv", member: Leader), lasts: "20s""#;
+    assert_eq!(store(&with_fault(&format!(r#"{cut}, target: (component: "kv")"#)), "leader_changes"), 1.0);
+    assert_eq!(store(&on_member("Follower", cut), "leader_changes"), 0.0);
+}
+
+#[test]
+fn slow_disks_in_a_region_delay_its_members() {
+    let results = with_fault(r#"what: DiskStress(200.0), target: (region: "eu")"#);
+    assert!(latency(&results, "p50") > 100.0);
 }
 
 #[test]

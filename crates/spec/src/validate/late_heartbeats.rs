@@ -1,0 +1,58 @@
+//! Says when loss or delay could make real heartbeats time out that only a cut stops in the simulation.
+
+use models::component::database::failover::Failover;
+use models::component::database::replication::Replication;
+use models::spec::{Component, Impact};
+use sim_core::SimDuration;
+
+use super::gaps::KnownGap;
+use crate::schema::Scenario;
+use crate::text::{Code, Problem};
+
+/// Up to these shares of lost packets, TCP delivers the heartbeats of replicas and of consumers in time.
+const HARMLESS_LOSS: f64 = 0.05;
+const HARMLESS_LOSS_FOR_CONSUMERS: f64 = 0.3;
+
+pub(super) const NO_FAILOVER: &str =
+    "its writes are delayed, but late heartbeats cause no failover; use Partition, or `Lease` failover";
+
+/// Whether the real replicas of a database could take their leader for dead.
+pub(super) fn may_cause_failover(component: &Component, impacts: &[Impact]) -> bool {
+    let Component::Database(database) = component else { return false };
+    let Replication::Leader(leader) = &database.replication else { return false };
+    let timeout = match &leader.failover {
+        Failover::Raft(raft) => raft.0.election_timeout.0,
+        Failover::RedisCluster(cluster) => cluster.node_timeout,
+        _ => return false,
+    };
+    exceed(impacts, timeout / 4, HARMLESS_LOSS)
+}
+
+/// Whether real brokers could take the consumers of a stream for dead.
+pub(super) fn may_expel_consumers(component: &Component, impacts: &[Impact]) -> bool {
+    let Component::Stream(stream) = component else { return false };
+    exceed(impacts, stream.session_timeout / 3, HARMLESS_LOSS_FOR_CONSUMERS)
+}
+
+fn exceed(impacts: &[Impact], delay: SimDuration, loss: f64) -> bool {
+    impacts.iter().any(|impact| match impact {
+        Impact::Delay(seconds) => *seconds >= delay.as_secs_f64(),
+        Impact::PacketLoss(share) => *share > loss,
+        _ => false,
+    })
+}
+
+/// A gap for each component whose heartbeats `network.loss` could hold up.
+pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
+    let impacts = [Impact::PacketLoss(scenario.network.as_ref().map_or(0.0, |network| network.loss.fraction()))];
+
+    let mut gaps = Vec::new();
+    for (name, component) in &scenario.components {
+        if may_cause_failover(component, &impacts) || may_expel_consumers(component, &impacts) {
+            let message = format!("the effect of so much loss on the heartbeats of {name:?} is not modelled");
+            let problem = Problem::new(Code::Unmeasured, "network.loss", message);
+            gaps.push(KnownGap::new(problem.help("use Partition to test heartbeats that time out"), None, &[]));
+        }
+    }
+    gaps
+}
