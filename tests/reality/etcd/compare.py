@@ -1,7 +1,7 @@
 """Replays recorded schedules in gameday, and compares elections, failed writes and p99 latency with etcd's.
 
 A value agrees if it lies within the spread of etcd's runs, or within a factor of 1.5 of their mean. gameday's value is
-the median of its runs. The recording without faults supplies the time that a write spends in the client and the gateway.
+the median of its runs. A recording without faults supplies the time that a write spends in the client and the gateway.
 """
 
 import argparse
@@ -24,7 +24,8 @@ FACTOR = 1.5
 SEEDS = range(1, 22)
 # The share of writes that must succeed within a second.
 OBJECTIVE = 0.99
-BASELINE = "no-faults.json"
+# The recordings without faults, by the number of members.
+BASELINES = {3: "no-faults-3.json", 5: "no-faults-5.json"}
 # What a write takes in the simulated store without faults.
 STORE_MS = 1.0
 
@@ -89,10 +90,11 @@ def agrees(simulated: float, measured: list[float]) -> bool:
     return min(measured) <= simulated <= max(measured) or mean / FACTOR <= simulated <= mean * FACTOR
 
 
-def compare(gameday: Path, recording: Path, baseline: list[Run]) -> tuple[bool, bool]:
+def compare(gameday: Path, recording: Path) -> tuple[bool, bool]:
     """Prints a row of the table. Returns whether all values agree, and whether gameday passes falsely."""
     recorded = json.loads(recording.read_text())
     schedule = parse(json.dumps(recorded["schedule"]))
+    baseline = json.loads(recording.with_name(BASELINES[schedule.members]).read_text())["runs"]
     has_missed = all(run["within_1s"] < OBJECTIVE * run["writes"] for run in recorded["runs"])
 
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(2) as pool:
@@ -118,14 +120,13 @@ def compare(gameday: Path, recording: Path, baseline: list[Run]) -> tuple[bool, 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("gameday", type=Path)
-    parser.add_argument("folder", type=Path, help=f"the recordings, including {BASELINE}")
+    parser.add_argument("folder", type=Path, help="the recordings, including those without faults")
     parser.add_argument("--at-least", type=int, default=25, help="schedules that must agree (default: 25)")
     options = parser.parse_args()
 
-    baseline = json.loads((options.folder / BASELINE).read_text())["runs"]
-    recordings = sorted(path for path in options.folder.glob("*.json") if path.name != BASELINE)
+    recordings = sorted(path for path in options.folder.glob("*.json") if path.name not in BASELINES.values())
     print(" | ".join(["schedule", *(f"{measure}: etcd | gameday" for measure in MEASURES)]))
-    results = [compare(options.gameday.resolve(), path, baseline) for path in recordings]
+    results = [compare(options.gameday.resolve(), path) for path in recordings]
 
     agreeing = sum(all_agree for all_agree, _ in results)
     false_passes = sum(is_false_pass for _, is_false_pass in results)

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 import re
 import subprocess
 from pathlib import Path
@@ -69,10 +70,10 @@ class Cluster:
             for term in re.findall(r"became leader at term (\d+)", self.log(member).read_text())
         }
 
-    def resolve(self, target: str) -> list[int]:
-        """The leader is the last member to have won an election. The follower is the first other running member."""
+    def resolve(self, target: str, rng: random.Random) -> list[int]:
+        """The leader is the last member to have won an election. The follower is a random other running member."""
         if target == "all":
             return self.members
         leaders = self.leaders()
         leader = leaders[max(leaders)]
-        return [leader] if target == "leader" else sorted(self.running - {leader})[:1]
+        return [leader] if target == "leader" else [rng.choice(sorted(self.running - {leader}))]

@@ -26,7 +26,7 @@ STATE = Path("/run")
 
 async def inject(fault: Fault, cluster: Cluster, router: Router, start: float) -> None:
     await asyncio.sleep(start + fault.start_seconds - time.monotonic())
-    targets = cluster.resolve(fault.target)
+    targets = cluster.resolve(fault.target, router.rng)
     running = cluster.running.intersection(targets)
     end = time.monotonic() + fault.seconds
 

@@ -20,11 +20,18 @@ pub(super) struct RoundTrip {
     deviation: SimDuration,
     /// What the timeout adds to the mean. It rises with the deviation at once, and falls gradually.
     margin: SimDuration,
+    /// The round-trip time without faults.
+    usual: SimDuration,
 }
 
 impl RoundTrip {
     pub(super) fn new(mean: SimDuration) -> RoundTrip {
-        RoundTrip { mean, deviation: SimDuration::ZERO, margin: RTO_MIN }
+        RoundTrip { mean, deviation: SimDuration::ZERO, margin: RTO_MIN, usual: mean }
+    }
+
+    /// Whether the estimate has forgotten all loss and delay.
+    pub(super) fn is_settled(&self) -> bool {
+        self.mean + self.margin <= self.usual + RTO_MIN + TIMER_MIN
     }
 
     /// Follows Linux's `tcp_rtt_estimator`, in which a sudden fall counts for an eighth.
@@ -97,8 +104,9 @@ impl Window {
 
     /// While a loss is repaired, only replaces the packets that have been `delivered` (RFC 6937). A sender with little
     /// in flight can then send nothing but the repair, and must wait for its timeout if that is lost too.
-    pub(super) fn conserve(&mut self, delivered: usize, in_flight: usize) {
-        self.packets = ((in_flight + delivered) as f64).min(self.threshold).max(in_flight as f64 + 1.0);
+    pub(super) fn conserve(&mut self, delivered: usize, in_flight: usize, is_new_loss: bool) {
+        let least = if is_new_loss { in_flight + 1 } else { 1 };
+        self.packets = ((in_flight + delivered) as f64).min(self.threshold).max(least as f64);
     }
 
     /// Ends `conserve`.

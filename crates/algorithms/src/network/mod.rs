@@ -21,7 +21,9 @@ use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
 use sim_core::{RequestRng, SimDuration};
 #[doc(hidden)]
-pub use transport::{retransmission_delay, retransmission_delay_in_stream, transmission_after};
+pub use transport::{
+    median_retransmission_delay, retransmission_delay, retransmission_delay_in_stream, transmission_after,
+};
 
 use crate::place::{Place, RegionId};
 

@@ -13,15 +13,20 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use sim_core::{RequestRng, SimDuration, Time};
+use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 use super::congestion::{RoundTrip, Window};
 use super::impairment::Impairment;
 
 /// How long a receiver waits for data before it reconnects.
 pub(crate) const READ_TIMEOUT: SimDuration = SimDuration::from_secs(5);
-/// The time between two attempts to connect, which is Linux's first timeout for a SYN.
-const DIAL_EVERY: SimDuration = SimDuration::from_secs(1);
+/// The time between two keepalives of an idle stream.
+pub(crate) const KEEPALIVE_EVERY: SimDuration = SimDuration::from_nanos(READ_TIMEOUT.as_nanos() / 3);
+/// The time from one attempt to connect to the next: etcd's `peerDialTimeout`, and the time that Go takes to notice.
+const DIAL_EVERY: SimDuration = SimDuration::from_millis(2_002);
+/// Linux's first timeout for a SYN, and the steps to which its timer wheel rounds that up.
+const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
+const TIMER_STEP: SimDuration = SimDuration::from_millis(32);
 /// The number of messages of about 100 bytes that fit into one packet.
 const MESSAGES_PER_PACKET: usize = 14;
 
@@ -84,7 +89,10 @@ struct Acknowledgement {
 enum Timer {
     Probe,
     Retransmission,
+    Keepalive,
     Dial,
+    /// Repeats the SYN of the attempt that began at this time.
+    Syn(Time),
     Connected,
 }
 
@@ -114,6 +122,8 @@ pub(crate) struct Stream<T> {
     receipts: u64,
     echo: Time,
     read_at: Time,
+    /// The message to send unless another comes first. `read_at` is exact while there is one.
+    keepalive: Option<T>,
     /// The messages that have got through in order, which the owner takes.
     pub(crate) delivered: Vec<T>,
     round_trip: RoundTrip,
@@ -137,6 +147,7 @@ impl<T> Default for Stream<T> {
             receipts: 0,
             echo: Time::ZERO,
             read_at: Time::ZERO,
+            keepalive: None,
             delivered: Vec::new(),
             round_trip: RoundTrip::default(),
             window: Window::default(),
@@ -148,7 +159,7 @@ impl<T> Default for Stream<T> {
     }
 }
 
-impl<T> Stream<T> {
+impl<T: Clone> Stream<T> {
     /// When `wake` is next due. `None` if the stream is connected, and all its messages are acknowledged.
     pub(crate) fn due(&self) -> Option<Time> {
         let arrival = self.packets.first_key_value().map(|((at, _), _)| *at);
@@ -156,9 +167,9 @@ impl<T> Stream<T> {
         [arrival, timeout, self.timer.map(|(at, _)| at)].into_iter().flatten().min()
     }
 
-    /// Whether every message has reached the receiver, so that the next one may bypass the stream.
+    /// Whether every message has arrived and the timeout is back to normal, so that the next may bypass the stream.
     pub(crate) fn is_drained(&self) -> bool {
-        !self.is_closed() && self.timeouts == 0 && self.unsent.is_empty() && self.sent.is_empty()
+        self.timer.is_none() && self.round_trip.is_settled()
     }
 
     /// Sends a message, or drops it while there is no connection.
@@ -169,7 +180,7 @@ impl<T> Stream<T> {
         if self.transmissions == 0 {
             self.round_trip = RoundTrip::new(path.latency * 2);
         }
-        if self.sent.is_empty() {
+        if self.keepalive.take().is_none() && self.sent.is_empty() {
             self.read_at = path.now;
         }
 
@@ -179,11 +190,12 @@ impl<T> Stream<T> {
         }
     }
 
-    /// Sends a keepalive on a stream whose receiver last read something at `read_at`, unless the stream is in use.
-    pub(crate) fn keep_alive(&mut self, path: &mut Path<'_>, message: T, read_at: Time) {
-        if self.is_drained() {
-            self.send(path, message);
-            self.read_at = read_at;
+    /// Plans a keepalive on a stream whose receiver has read nothing for `silence`, unless the stream is in use.
+    pub(crate) fn keep_alive(&mut self, now: Time, message: T, silence: SimDuration) {
+        if self.timer.is_none() {
+            self.read_at = Time::ZERO + now.since(Time::ZERO).saturating_sub(silence);
+            self.keepalive = Some(message);
+            self.timer = Some((now.max(self.read_at + KEEPALIVE_EVERY), Timer::Keepalive));
         }
     }
 
@@ -206,21 +218,31 @@ impl<T> Stream<T> {
             Some((_, Timer::Probe)) => self.probe(path),
             Some((_, Timer::Retransmission)) => self.time_out(path),
             Some((_, Timer::Connected)) => {}
+            Some((_, Timer::Keepalive)) => {
+                let message = self.keepalive.clone().expect("the timer has a message");
+                self.send(path, message);
+            }
+            Some((_, Timer::Syn(began))) => self.send_syn(path, (began + DIAL_EVERY, Timer::Dial)),
             Some((_, Timer::Dial)) | None => self.dial(path),
         }
     }
 
     fn is_closed(&self) -> bool {
-        matches!(self.timer, Some((_, Timer::Dial | Timer::Connected)))
+        matches!(self.timer, Some((_, Timer::Dial | Timer::Syn(_) | Timer::Connected)))
     }
 
     fn dial(&mut self, path: &mut Path<'_>) {
         *self = Stream::default();
 
+        let repeated_at = path.now + SYN_TIMEOUT + TIMER_STEP.scale(path.rng.unit());
+        self.send_syn(path, (repeated_at, Timer::Syn(path.now)));
+    }
+
+    fn send_syn(&mut self, path: &mut Path<'_>, if_lost: (Time, Timer)) {
         let handshake = self.arrival(path, BACK).zip(self.arrival(path, THERE));
         self.timer = Some(match handshake {
             Some((there, back)) => (there + back.since(path.now), Timer::Connected),
-            None => (path.now + DIAL_EVERY, Timer::Dial),
+            None => if_lost,
         });
     }
 
@@ -341,9 +363,10 @@ impl<T> Stream<T> {
             self.end_recovery(echo);
         }
 
+        let is_new_loss = self.recovery.is_none();
         self.mark_lost(path.now, cause);
         if self.recovery.is_some_and(|recovery| !recovery.has_timed_out) {
-            self.window.conserve(delivered, self.in_flight());
+            self.window.conserve(delivered, self.in_flight(), is_new_loss);
         } else if oldest == 0 {
             self.window.grow(delivered, in_flight, &self.round_trip);
         }

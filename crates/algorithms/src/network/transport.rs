@@ -34,6 +34,14 @@ pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl D
     None
 }
 
+/// The median of [`retransmission_delay`] on a short path, up to the time of the last retransmission.
+#[doc(hidden)]
+pub fn median_retransmission_delay(loss: f64) -> SimDuration {
+    let losses = libm::log(0.5) / libm::log(loss);
+    let tries = transmissions(SimDuration::ZERO, Time::ZERO).take((losses.abs() as usize).saturating_add(1));
+    tries.last().unwrap_or_default().since(Time::ZERO)
+}
+
 /// Like [`retransmission_delay`], for a message that the next one on its connection follows after `gap`. Unless that is
 /// lost too, it reveals the loss before the timeout.
 #[doc(hidden)]
@@ -93,6 +101,14 @@ mod tests {
         assert_eq!(retransmission_delay(0.0, SimDuration::ZERO, &mut rng), Some(SimDuration::ZERO));
         assert_eq!(retransmission_delay(1.0, SimDuration::ZERO, &mut rng), None);
         assert_eq!(rng.next_u64(), before);
+    }
+
+    #[test]
+    fn the_median_delay_counts_the_losses_that_most_messages_suffer() {
+        assert_eq!(
+            [0.0, 0.4, 0.6, 0.8].map(median_retransmission_delay),
+            [0, 0, 200, 1_400].map(SimDuration::from_millis)
+        );
     }
 
     #[test]

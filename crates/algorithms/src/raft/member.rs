@@ -365,6 +365,11 @@ impl Member {
 
     // ---- Time
 
+    /// When the member last sent heartbeats, on its own clock.
+    pub(super) fn last_heartbeat(&self) -> Time {
+        self.round.sent
+    }
+
     /// The time of the next heartbeat or election timeout.
     fn deadline(&self) -> Time {
         match self.role {

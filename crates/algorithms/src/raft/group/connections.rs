@@ -10,7 +10,7 @@ use sim_core::{Draw, EventHandle, SimDuration, Time};
 
 use super::{Envelope, Event, Group, Watch};
 use crate::network::impairment::Impairment;
-use crate::network::stream::{Path, READ_TIMEOUT, Stream};
+use crate::network::stream::{KEEPALIVE_EVERY, Path, Stream};
 use crate::network::transport::transmissions;
 use crate::raft::{Body, MemberId, Members, Message};
 
@@ -162,21 +162,28 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Lets the streams between two members notice a new cut. An idle one carries three keepalives per read timeout.
+    /// Lets the streams between two members notice a new cut.
     pub(super) fn keep_alive(&mut self, first: MemberId, second: MemberId) {
-        let leader = self.leader();
-        let since_heartbeat = self.heartbeat.min(READ_TIMEOUT / 3).scale(self.network.rng.unit());
-
         for (from, to) in [(first, second), (second, first)] {
             for is_for_entries in [false, true] {
-                let has_heartbeats = leader == Some(from) || leader == Some(to) && !is_for_entries;
-                let silence =
-                    if has_heartbeats { since_heartbeat } else { (READ_TIMEOUT / 3).scale(self.network.rng.unit()) };
-                let read_at = Time::ZERO + self.now.since(Time::ZERO).saturating_sub(silence);
-
                 let id = StreamId { from, to, is_for_entries };
-                self.use_stream(id, |stream, path| stream.keep_alive(path, Cargo::Keepalive, read_at));
+                let silence = self.silence(id);
+                self.use_stream(id, |stream, path| stream.keep_alive(path.now, Cargo::Keepalive, silence));
             }
+        }
+    }
+
+    /// The time since a stream last carried a message. It decides the order in which streams reconnect after a cut.
+    fn silence(&mut self, StreamId { from, to, is_for_entries }: StreamId) -> SimDuration {
+        let since_keepalive = KEEPALIVE_EVERY.scale(self.network.rng.unit());
+        let Some(leader) = self.leader().filter(|id| *id == from || *id == to && !is_for_entries) else {
+            return since_keepalive;
+        };
+
+        let since_heartbeat = self.clock(leader).since(self.member(leader).last_heartbeat()).min(KEEPALIVE_EVERY);
+        match self.network.arrivals.get(from.index() * self.hosts.len() + to.index()) {
+            Some(arrival) if leader == to || is_for_entries => since_heartbeat.min(self.now.since(*arrival)),
+            _ => since_heartbeat,
         }
     }
 
