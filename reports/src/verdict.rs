@@ -36,8 +36,8 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
     match condition.kind {
         ConditionKind::Unrecovered if condition.harm.is_some_and(|harm| harm.is_permanent()) => "permanent harm",
         ConditionKind::Unrecovered if condition.harm.is_none() => match condition.verdict {
-            Verdict::Inconclusive => "pods may keep restarting",
-            _ => "pods keep restarting",
+            Verdict::Inconclusive => "possible restart loop",
+            _ => "restart loop",
         },
         ConditionKind::Unrecovered if condition.verdict == Verdict::Fail => "unrecovered incident",
         ConditionKind::Unrecovered => "possibly lasting harm",

@@ -45,7 +45,7 @@ fn every_newer_setting_is_the_same_after_a_conversion_in_both_directions() {
     assert_eq!(released.written(), internal.scenario.written());
     assert_eq!(released.identity(), internal.identity());
     // Each of the 31 settings, and `preempts` once more in the pod template of the release.
-    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 32);
+    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 38);
 }
 
 #[test]

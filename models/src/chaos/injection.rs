@@ -243,12 +243,13 @@ impl World {
 
     /// Creates the next injection of a fault, and selects its victims.
     fn new_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> Injection {
+        let mut rng = self.chaos.faults[id].rng.clone();
+        let senders = self.choose_senders(cx, id, &mut rng);
         let fault = &self.chaos.faults[id];
         let hits = fault.hits;
         let target = fault.target.clone();
         let from = fault.from.clone();
         let chance = fault.schedule.chance();
-        let mut rng = fault.rng.clone();
         let mut pods = Vec::new();
         let mut nodes = Vec::new();
         let mut zones = Vec::new();
@@ -259,7 +260,9 @@ impl World {
             hits.are_members() || target.component.is_some() || self.chaos.member_choices.contains_key(&id);
         match hits {
             _ if is_outside_pods => {
-                members = self.choose_members(cx, id, &target, self.chaos.member_choices.get(&id).copied(), &mut rng);
+                let choice = self.chaos.member_choices.get(&id).copied();
+                members =
+                    self.choose_members(cx, id, (&target, choice), senders.as_deref().unwrap_or_default(), &mut rng);
             }
             Hits::Named | Hits::Members | Hits::Seats => {}
             Hits::Pods if fault.disruption.selects_failed() => {
@@ -327,7 +330,6 @@ impl World {
                 members = self.members_in(&hosting_zones);
             }
         }
-        let senders = self.choose_senders(cx, id, &mut rng);
         self.chaos.faults[id].rng = rng;
         let id_next = InjectionId(self.chaos.injections);
         let pools = Vec::new();

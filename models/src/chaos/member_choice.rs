@@ -8,7 +8,7 @@ use sim_core::order::Order;
 use sim_core::sim::Cx;
 
 use super::draws::VictimKind;
-use super::{Hits, Target};
+use super::{Chaos, Hits, Target};
 use crate::consensus::GroupMember;
 use crate::world::World;
 
@@ -21,6 +21,14 @@ pub enum MemberChoice {
     Follower,
     /// The member with this number in the output file `members.csv`, from 0. Chance decides whether it leads.
     Number(u32),
+}
+
+impl Chaos {
+    /// Whether a fault selects a member by its role, so that no election decides whether it hits the leader.
+    pub(super) fn names_role(&self, fault: FaultId) -> bool {
+        let choices = [self.member_choices.get(&fault), self.sender_choices.get(&fault)];
+        choices.into_iter().flatten().any(|choice| !matches!(choice, MemberChoice::Number(_)))
+    }
 }
 
 impl World {
@@ -45,21 +53,21 @@ impl World {
         let choice = *self.chaos.sender_choices.get(&id)?;
         let from = self.chaos.faults[id].from.clone();
 
-        let mut senders = self.choose_members(cx, id, &from, Some(choice), rng);
+        let mut senders = self.choose_members(cx, id, (&from, Some(choice)), &[], rng);
         senders.order_by(Ord::cmp);
-        if matches!(choice, MemberChoice::Number(_)) {
+        if matches!(choice, MemberChoice::Number(_)) && !self.chaos.names_role(id) {
             self.note_members_by_place(id, &senders);
         }
         Some(senders)
     }
 
-    /// Selects members for a fault in each group that `target` names.
+    /// Selects members for a fault in each group that `target` names. A `choice` never selects one of the `senders`.
     pub(super) fn choose_members(
         &mut self,
         cx: &mut Cx<'_, World>,
         id: FaultId,
-        target: &Target,
-        choice: Option<MemberChoice>,
+        (target, choice): (&Target, Option<MemberChoice>),
+        senders: &[GroupMember],
         rng: &mut Rng,
     ) -> Vec<GroupMember> {
         let hits = self.chaos.faults[id].hits;
@@ -71,6 +79,13 @@ impl World {
         // A fault on a number also hits a member that is down, and is still there when that returns.
         let among = if matches!(choice, MemberChoice::Number(_)) { Hits::Seats } else { hits };
         let mut candidates = self.first_members(cx, target, among, usize::MAX);
+        if among != hits {
+            // An operator's candidates exclude a member that is being replaced.
+            candidates.extend(self.first_members(cx, target, hits, usize::MAX));
+            candidates.order_by(Ord::cmp);
+            candidates.dedup();
+        }
+        candidates.retain(|member| !senders.contains(member));
         candidates.retain(|&(group, member)| {
             let leads = self.consensus_group(group).latest_leader() == Some(member);
             match choice {

@@ -457,7 +457,20 @@ impl Links {
         self.rules.iter().filter_map(added).sum()
     }
 
-    /// Whether no cut lies between two ends, and their mean round trip grows by less than `timeout`.
+    /// The median time that retransmissions add to a message in one direction.
+    fn median_resending(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> SimDuration {
+        let mut arrives = 1.0;
+        for rule in &self.rules {
+            if let Disturbance::Loss(share) = rule.disturbance
+                && rule.covers(from, to, servers, cluster)
+            {
+                arrives *= 1.0 - share;
+            }
+        }
+        network::median_retransmission_delay(1.0 - arrives)
+    }
+
+    /// Whether no cut lies between two ends, and their typical round trip grows by less than `timeout`.
     pub(crate) fn usually_respond(
         &self,
         client: Side,
@@ -471,7 +484,8 @@ impl Links {
             if self.are_cut(from, to, servers, cluster) {
                 return false;
             }
-            latency += self.mean_latency(from, to, servers, cluster);
+            latency +=
+                self.mean_latency(from, to, servers, cluster) + self.median_resending(from, to, servers, cluster);
         }
         latency < timeout
     }

@@ -89,8 +89,8 @@ impl World {
         }
         let names_place = sides.iter().any(|target| target.region.is_some() || target.zone.is_some());
         let names_member = matches!(self.chaos.member_choices.get(&injection.fault()), Some(MemberChoice::Number(_)));
-        let names_role = self.chaos.member_choices.contains_key(&injection.fault()) && !names_member;
-        if names_place && !names_role || names_member || matches!(hits, Hits::Zones | Hits::Regions) {
+        let names_role = self.chaos.names_role(injection.fault());
+        if (names_place || names_member) && !names_role || matches!(hits, Hits::Zones | Hits::Regions) {
             self.note_members_by_place(injection.fault(), &victims.members);
         }
         self.chaos.victims.failed.clear();

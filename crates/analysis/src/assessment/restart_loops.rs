@@ -58,12 +58,15 @@ pub(super) fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<Hidd
 fn snapshot_loops(layout: &Layout<'_>, replication: &Replication) -> Vec<HiddenOutage> {
     let mut found = Vec::new();
     for name in layout.scenario.components.keys() {
-        let times = replication.measure.cluster.mechanisms.get(&Mechanism::SnapshotLoop(layout.component(name)));
-        if let Some([.., previous, last]) = times.map(Vec::as_slice)
-            && replication.end.since(*last) < last.since(*previous) * 2
-        {
-            let message = format!("a member of {name} needs one snapshot after another, and does not catch up");
-            found.push(HiddenOutage::new(None, name, message, None));
+        let id = layout.component(name);
+        let mechanisms = &replication.measure.cluster.mechanisms;
+        let caught_up = mechanisms.get(&Mechanism::CaughtUp(id)).and_then(|times| times.last());
+        let obsolete = mechanisms.get(&Mechanism::SnapshotLoop(id)).into_iter().flatten();
+
+        let count = obsolete.filter(|time| Some(*time) > caught_up).count();
+        if count > 0 {
+            let message = format!("a member of {name} needs one snapshot after another, and has not caught up");
+            found.push(HiddenOutage::new(None, name, message, (count == 1).then_some(LONGER_RUN)));
         }
     }
     found

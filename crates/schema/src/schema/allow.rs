@@ -19,7 +19,8 @@ pub enum Allowance {
     /// workload: its peak comes after the end of the run. With the name of a release, such as "shop v2": its analysis
     /// gets too little traffic.
     NoEffect(String),
-    /// The pods of the service with this name keep restarting, or GitOps keeps deleting them.
+    /// The pods of the service with this name keep restarting, or GitOps keeps deleting them. For a store, a member
+    /// keeps restoring snapshots.
     Restarts(String),
     /// The pods of a node need more memory than it has. The real node is known to stay ready when that happens.
     FullNode,

@@ -26,7 +26,7 @@ const fn days(days: u64) -> SimDuration {
 
 /// Monitoring and alerting: simulated Prometheus and Alertmanager, configured with their own file formats.
 ///
-/// Limitations: a scrape reads the current state without sending a request, so a slow process does not fail it.
+/// Limitations: a scrape takes no time and no CPU, so a slow process fails it only by its queue of requests.
 /// Telemetry has no overhead. All rule groups start at time zero, and the state of alerts is not restored after a
 /// restart.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

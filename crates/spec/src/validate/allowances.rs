@@ -13,6 +13,8 @@ impl Check<'_> {
             match allowance {
                 Allowance::Harm(text) => self.allowed_harm(&path, text),
                 Allowance::SteadyState(name) => self.named(&path, "steady state", name, &scenario.steady_state),
+                Allowance::Restarts(name)
+                    if scenario.components.get(name).is_some_and(|component| component.group().is_some()) => {}
                 Allowance::Restarts(name) => self.named(&path, "service", name, &scenario.services),
                 Allowance::Abort | Allowance::FullNode => {}
                 // Commands that inject their own faults remove those of the scenario, and keep `allow`.

@@ -186,8 +186,10 @@ impl Check<'_> {
         if messages && injection.from.member.is_some() && !self.is_remote(injection.from) {
             self.members(injection, &from, injection.from);
         }
-        if injection.from.member.is_some() && injection.from == injection.target {
-            self.invalid(&from, "`from` and `target` can select the same member; use `Number` for two followers");
+        if injection.from.member.is_some_and(|choice| choice != MemberChoice::Follower)
+            && injection.from == injection.target
+        {
+            self.invalid(&from, "`from` and `target` select the same member");
         }
         if injection.target.workload.is_some() && hits != Hits::Messages {
             self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));

@@ -16,7 +16,8 @@ use crate::world::World;
 /// Container kill: the target pods' processes exit immediately and are restarted in place.
 ///
 /// A Raft member, a broker or a shared cache restarts after the fault's `lasts`, by default 1s. A cache is then empty.
-/// Until then, requests to it are refused. Only the publishers of a `Stream` wait, as Kafka's do.
+/// Until then, requests to it are refused, which is a miss in a cache that is not `required`. Only the publishers of a
+/// `Stream` wait, as Kafka's do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Crash {}

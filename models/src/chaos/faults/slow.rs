@@ -16,7 +16,7 @@ use crate::world::World;
 /// `Sleep` steps do too.
 ///
 /// Limitations: work that has already started keeps its speed. A Raft member, a broker or a shared cache is taken to need
-/// 200us per message, plus a member's `sync`. That time grows by the factor. If it would saturate the server, the run is
+/// 200us per message, plus a member's `sync`. That time grows by the factor. If it would saturate a component, the run is
 /// inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]

@@ -24,7 +24,7 @@ use sim_core::rng::{Draw, hash_words};
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
-use crate::chaos::Side;
+use crate::chaos::{Side, Transmission};
 use crate::component::{AccessContext, Env};
 
 /// A hash salt that separates election keys from request keys.
@@ -190,18 +190,28 @@ impl StoreState {
         }
     }
 
-    /// Draws how much the network delays a replica's exchange with the Raft leader, through the nearest member that can
-    /// forward it. `SimDuration::MAX` if there is none.
-    fn delay_to_leader(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> SimDuration {
+    /// The member that passes a replica's messages on to the Raft leader, and that leader. The replica prefers a member
+    /// that it reaches, and then a near one.
+    fn path_to_leader(&self, env: &Env<'_, '_>, replica: ReplicaId) -> Option<(MemberId, MemberId)> {
         let group = &self.group;
-        let Some(leader) = group.leader() else { return SimDuration::MAX };
+        let leader = group.leader()?;
         let usable = group.ids().filter(|&id| {
             let forwards = id == leader || (group.reaches(id, leader) && group.reaches(leader, id));
-            forwards && group.is_up(id) && !group.is_paused(id) && env.reaches(replica, id, group.place(id))
+            forwards && group.is_up(id) && !group.is_paused(id)
         });
-        let Some(member) = usable.min_by_key(|id| env.travel(env.place(replica), group.place(*id))) else {
-            return SimDuration::MAX;
-        };
+
+        let member = usable.min_by_key(|id| {
+            let place = group.place(*id);
+            (!env.reaches(replica, *id, place), env.travel(env.place(replica), place))
+        })?;
+        Some((member, leader))
+    }
+
+    /// Draws how much the network delays a replica's exchange with the Raft leader. `SimDuration::MAX` if it is cut off.
+    fn delay_to_leader(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> SimDuration {
+        let group = &self.group;
+        let path = self.path_to_leader(env, replica).filter(|(id, _)| env.reaches(replica, *id, group.place(*id)));
+        let Some((member, leader)) = path else { return SimDuration::MAX };
 
         let delays = env.message_delays();
         let rng = RequestRng::new(self.losses.next_u64());
@@ -223,16 +233,20 @@ impl StoreState {
     pub(super) fn send_release(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Some(claim) = self.locks.claims.get_mut(&id).filter(|claim| claim.holder == Holder::Alive) else { return };
         claim.holder = Holder::Left;
-        let leader = self.group.leader().unwrap_or(MemberId(0));
         let replica = claim.client.replica;
-        let place = self.group.place(leader);
-        let travel = env.travel(env.place(replica), place);
+        let (member, leader) = self.path_to_leader(env, replica).unwrap_or((MemberId(0), MemberId(0)));
+        let [near, far] = [member, leader].map(|id| env.member_side(id, self.group.place(id)));
+        let travel = env.travel(env.place(replica), self.group.place(leader));
 
-        // A release that does not get through is repeated at each check of the lease.
-        let delay = self.delay_to_leader(env, replica);
-        if delay < self.settings.lease {
-            env.after(travel + delay, id * KINDS + LEAVES);
+        let mut delay = travel;
+        let hops = [(Side::Replica(replica), near), (near, far)];
+        for (hop, &(from, to)) in (0..).zip(&hops[..1 + usize::from(member != leader)]) {
+            let message = Transmission::new(from, to, travel * 2, self.losses.branch(id).branch(hop));
+            // A release that does not get through is repeated at each check of the lease.
+            let Some(added) = env.message_delays().one_way(&message) else { return };
+            delay += added;
         }
+        env.after(delay, id * KINDS + LEAVES);
     }
 
     /// Makes a replica a candidate in its service's leader election, if there is one. Called when the replica starts to

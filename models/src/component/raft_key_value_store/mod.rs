@@ -473,8 +473,8 @@ impl StoreState {
             self.operations.remove(&id);
         }
         self.group.step(member, Input::Applied(index));
-        if self.applied - index <= self.settings.group.raft.trailing {
-            self.catching_up = self.catching_up.without(member);
+        if self.catching_up.contains(member) && self.applied - index <= self.settings.group.raft.trailing {
+            self.note_caught_up(env, member);
         }
         self.compact(member, index);
     }

@@ -69,6 +69,13 @@ impl StoreState {
         })
     }
 
+    pub(super) fn note_caught_up(&mut self, env: &mut Env<'_, '_>, member: MemberId) {
+        self.catching_up = self.catching_up.without(member);
+        if self.catching_up.is_empty() {
+            env.note_mechanism(Mechanism::CaughtUp);
+        }
+    }
+
     /// Records that a member has restored a snapshot from the leader, which ends at `index`.
     pub(super) fn note_restored(&mut self, env: &mut Env<'_, '_>, member: MemberId, index: Index) {
         if self.settings.snapshots.is_none() {

@@ -196,11 +196,11 @@ impl Env<'_, '_> {
         };
         let now = self.now;
         let has_crashed = !self.is_up() && self.hosts.has_machine(self.id);
-        let trip = if has_crashed
-            && !model.has_patient_clients()
-            && !self.are_partitioned(Side::Replica(user.replica), server.0)
-        {
-            Trip::Fails(self.network.round_trip(self.route(user, server.1)), Outcome::Refused)
+        let trip = if has_crashed && !model.has_patient_clients() {
+            match self.cross_network(user, server) {
+                Trip::Takes(time) => Trip::Fails(time, Outcome::Refused),
+                trip => trip,
+            }
         } else {
             self.trip(user, server)
         };
@@ -232,11 +232,12 @@ impl Env<'_, '_> {
         self.network.route(self.place(user.replica), to)
     }
 
+    fn trip(&mut self, user: &AccessContext, server: (Side, Place)) -> Trip {
+        if self.is_up() { self.cross_network(user, server) } else { Trip::Blocked }
+    }
+
     /// Applies distance and network faults to a request and its response.
-    fn trip(&mut self, user: &AccessContext, (server, place): (Side, Place)) -> Trip {
-        if !self.is_up() {
-            return Trip::Blocked;
-        }
+    fn cross_network(&mut self, user: &AccessContext, (server, place): (Side, Place)) -> Trip {
         let client = Side::Replica(user.replica);
         let route = self.route(user, place);
         let adds_distance = self.hosts.get(self.id).is_some_and(|host| host.adds_distance);

@@ -166,7 +166,7 @@ fn five_members_give_five_nines_of_availability() {
 fn a_follower_catches_up_only_if_the_log_outlasts_its_snapshot() {
     let run = |experiment: &[&str]| support::run("snapshot-loop", experiment);
     let looping = run(&[]);
-    assert_eq!(value(&looping, "config", "snapshots"), 4.0);
+    assert_eq!(value(&looping, "config", "snapshots"), 5.0);
     assert_between(share_ok(&looping, "writers", 360.0, 400.0), 0.6, 0.7);
     assert!(looping.troubles[0].why.chain.iter().any(|cause| cause.kind == "snapshot loop"));
 

@@ -194,6 +194,11 @@ impl Cluster {
                     "LoseMembers",
                     "LoseMembers(disk: Torn)",
                     "Partition",
+                    "Partition(one_way: true)",
+                    "Loss(share: \"20%\")",
+                    "Pause",
+                    "Crash",
+                    "Slow(20.0)",
                     "DiskStress(20.0)",
                     "ClockSkew(offset: \"2s\", drift: \"10%\")",
                 ]);

@@ -194,7 +194,7 @@ impl Generator {
             "partitions: 2, assignor: RoundRobin, commit: Before, max_poll_interval: \"50ms\", heartbeat_interval: \"1s\", session_timeout: \"2s\"",
         ]);
         let store = self.pick(&[
-            "timeout: \"1s\", lease: \"2s\"",
+            "timeout: \"1s\", lease: \"2s\", balancing: RoundRobin, snapshots: (size: \"10MB\")",
             "group: (members: 5, raft: (pre_vote: false)), at_follower: Refuse, timeout: \"500ms\"",
             "group: (members: 1, sync: Exponential(mean: \"5ms\")), lease: \"1s\"",
         ]);

@@ -127,3 +127,17 @@ fn replacement_pods_have_a_fault_that_belongs_to_their_service() {
         assert_near(errors(&results, "users"), 10.0 * minutes, 2.0);
     }
 }
+
+#[test]
+fn geo_dns_leaves_a_region_that_its_health_checks_do_not_reach() {
+    for what in ["Partition", r#"Loss(share: "95%")"#, r#"Latency(delay: "3s")"#] {
+        let text = format!(
+            r#"Scenario(name: "geo", duration: "10min", regions: {{ "eu": (city: "frankfurt"), "us": (city: "new-york") }},
+            services: {{ "api": (balancer: GeoDns(), endpoints: {{ "get": [Work("5ms")] }}) }},
+            workloads: {{ "users": (to: "api/get", from: "us", rate: "6/s", policies: [Timeout("1s")]) }},
+            faults: [(what: {what}, target: (service: "api", region: "us"), when: At("1min"))])"#
+        );
+        let loaded = gameday_analysis::parse(&Source::new("geo.ron", text), Path::new(".")).unwrap();
+        assert_near(errors(&simulate(&loaded), "users"), 20.0, 8.0);
+    }
+}

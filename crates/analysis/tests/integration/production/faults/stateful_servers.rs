@@ -10,6 +10,10 @@ use crate::support::simulate;
 
 /// Runs a service `app` whose requests perform `operation` on the component `it`. The fault starts at 30 s.
 fn run(component: &str, operation: &str, fault: &str) -> Results {
+    run_on_keys(100_000, component, operation, fault)
+}
+
+fn run_on_keys(keys: u32, component: &str, operation: &str, fault: &str) -> Results {
     let text = format!(
         r#"Scenario(name: "servers", duration: "3min", warm_up: "0s", regions: {{ "eu": (zones: 3) }},
         components: {{ "it": {component} }},
@@ -17,7 +21,7 @@ fn run(component: &str, operation: &str, fault: &str) -> Results {
             "app": (replicas: 2, workers: None, endpoints: {{ "do": [Work("1ms"), Sleep("1ms"), Use(of: "it", {operation})] }}),
             "worker": (endpoints: {{ "do": [Work("1ms")] }}),
         }},
-        workloads: {{ "users": (to: "app/do", rate: "10/s", keys: Uniform(keys: 100000)) }},
+        workloads: {{ "users": (to: "app/do", rate: "10/s", keys: Uniform(keys: {keys})) }},
         faults: [(when: At("30s"), {fault})], expect: [(slo: "users", good: "90%")])"#
     );
     let loaded = gameday_analysis::parse(&Source::new("servers.ron", text), Path::new("."));
@@ -45,6 +49,13 @@ fn a_crashed_server_refuses_requests_unless_its_clients_retry() {
 
     let optional = run("Cache(shared: true)", LOOKUP, &crash);
     assert!(value(&optional, "workload", "users", "latency.p99") < 20.0);
+
+    let behind_delay = format!(r#"{crash}), (when: At("30s"), what: Latency(delay: "500ms"), {IT}, lasts: "17s""#);
+    assert_near(
+        value(&run("Cache(shared: true)", LOOKUP, &behind_delay), "workload", "users", "latency.p99"),
+        500.0,
+        20.0,
+    );
 }
 
 #[test]
@@ -85,6 +96,13 @@ fn a_lock_is_released_through_any_member_but_not_through_a_cut() {
     };
     assert_eq!(expired("member: Leader"), 0.0);
     assert_near(expired(""), 50.0, 20.0);
+}
+
+#[test]
+fn a_short_cut_only_delays_the_release_of_a_lock() {
+    let cut = format!(r#"what: Partition, from: (service: "app"), {IT}, lasts: "300ms""#);
+    let results = run_on_keys(1, "Store()", r#"to: "lock", steps: [Sleep("70ms")]"#, &cut);
+    assert!(value(&results, "workload", "users", "latency.p99") < 3_000.0);
 }
 
 #[test]
