@@ -168,6 +168,10 @@ impl Sum for SimDuration {
     }
 }
 
+/// Units that are read but never written, so that earlier releases can read what this one writes. A year has 365 days,
+/// as in Prometheus.
+const LONG_UNITS: &[(&str, u64)] = &[("y", 365 * UNITS[0].1), ("w", 7 * UNITS[0].1)];
+
 const UNITS: &[(&str, u64)] = &[
     ("d", 86_400_000_000_000),
     ("h", 3_600_000_000_000),
@@ -182,7 +186,8 @@ const UNITS: &[(&str, u64)] = &[
 impl FromStr for SimDuration {
     type Err = String;
     fn from_str(text: &str) -> Result<SimDuration, String> {
-        const EXPECTED: &str = "a duration with a unit (d, h, min, s, ms, us, ns), such as \"250ms\" or \"1h30min\"";
+        const EXPECTED: &str =
+            "a duration with a unit (y, w, d, h, min, s, ms, us, ns), such as \"250ms\" or \"1h30min\"";
         let mut total = 0.0;
         let mut exact: u64 = 0;
         let mut rest = text.trim();
@@ -192,8 +197,11 @@ impl FromStr for SimDuration {
         }
         while !rest.is_empty() {
             let (number, unit, after) = units::split_quantity(rest).ok_or_else(|| parse_error(text, EXPECTED))?;
-            let &(_, scale) =
-                UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(|| parse_error(text, EXPECTED))?;
+            let &(_, scale) = LONG_UNITS
+                .iter()
+                .chain(UNITS)
+                .find(|(name, _)| *name == unit)
+                .ok_or_else(|| parse_error(text, EXPECTED))?;
             if scale >= scale_before {
                 return Err(parse_error(text, EXPECTED));
             }

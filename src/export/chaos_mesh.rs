@@ -23,6 +23,7 @@ pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
     let mut gaps = Vec::new();
     for fault in &scenario.faults {
         let times = match &fault.when {
+            _ if fault.random_duration().is_some() => Err("its duration is random"),
             Schedule::At(at) => Ok(vec![at.0]),
             Schedule::Times(times) => Ok(times.0.clone()),
             _ => Err("only faults at fixed times are exported"),
@@ -59,7 +60,7 @@ fn object(kind: &str, spec: Value) -> Value {
 /// Returns the duration of `fault` when it is injected at time `at`, or `None` if it is instantaneous.
 fn length(scenario: &Scenario, fault: &Fault, at: SimDuration) -> Option<SimDuration> {
     let is_instant = matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_));
-    (!is_instant).then(|| fault.lasts.unwrap_or(scenario.duration - at.min(scenario.duration)))
+    (!is_instant).then(|| fault.fixed_duration().unwrap_or(scenario.duration - at.min(scenario.duration)))
 }
 
 fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value {

@@ -45,7 +45,7 @@ fn every_newer_setting_is_the_same_after_a_conversion_in_both_directions() {
     assert_eq!(released.written(), internal.scenario.written());
     assert_eq!(released.identity(), internal.identity());
     // Each of the 31 settings, and `preempts` once more in the pod template of the release.
-    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 38);
+    assert_eq!(released.inputs.extensions.differences(&Default::default()).len(), 39);
 }
 
 #[test]
@@ -210,4 +210,15 @@ fn each_setting_that_is_written_with_its_default_has_a_value() {
     let stated = released.inputs.extensions.differences(&Default::default());
     assert_eq!(stated.len(), 18, "{stated:?}");
     assert_eq!(released.written(), gameday_spec::parse(&source, Path::new("")).unwrap().scenario.written());
+}
+
+#[test]
+fn a_program_reads_the_duration_of_a_fault_with_its_own_deserialiser() {
+    let text = r#"(what: Slow(2.0), when: At("1s"), lasts: Some("30s"))"#;
+    let fault: language::schema::Fault = ron::from_str(text).unwrap();
+    assert_eq!(fault.lasts, Some(sim_core::SimDuration::from_secs(30)));
+
+    let json = serde_json::to_value(&fault).unwrap();
+    assert_eq!(json["lasts"], "30s");
+    assert_eq!(serde_json::from_value::<language::schema::Fault>(json).unwrap(), fault);
 }

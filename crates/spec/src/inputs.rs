@@ -124,6 +124,7 @@ impl Inputs {
             work.extend(pool.spot.iter().map(|spot| &spot.lifetime));
         }
         work.extend(scenario.faults.iter().filter_map(|fault| fault.what.distribution()));
+        work.extend(scenario.faults.iter().filter_map(|fault| fault.random_duration()));
         work.extend(scenario.actions.iter().map(|action| &action.takes));
         let jobs = scenario.pipelines.values().flat_map(|pipeline| pipeline.jobs.values());
         work.extend(jobs.flat_map(|job| [&job.takes].into_iter().chain(&job.approval)));

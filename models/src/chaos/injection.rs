@@ -43,6 +43,7 @@ pub struct Injection {
     affects_new_pods: bool,
     /// Whether the target is a component or the control plane, rather than pods or nodes.
     pub(super) is_outside_pods: bool,
+    lasts: Option<SimDuration>,
     /// When the fault's `lasts` elapses, or `Time::MAX`.
     pub(super) ends: Time,
 }
@@ -105,7 +106,7 @@ impl Chaos {
 
     /// How long an active injection lasts, if it has a time limit.
     pub(crate) fn duration_of(&self, id: InjectionId) -> Option<SimDuration> {
-        self.faults[self.fault_of(id)?].lasts
+        self.active.iter().find(|injection| injection.id == id)?.lasts
     }
 
     /// The target selector of a fault. `None` for faults such as `Deploy` and `Flush`, which name what they act on in
@@ -187,7 +188,11 @@ impl World {
         if self.chaos.halted && operator.is_none() {
             return;
         }
+        let strikes = self.strikes(cx, id);
         self.chaos.schedule_injection(cx, id, Some(cx.now));
+        if !strikes {
+            return;
+        }
         match operator {
             Some(true) => self.submit_action(cx, id),
             _ => _ = self.apply_fault(cx, id),
@@ -202,7 +207,7 @@ impl World {
         }
         let mut injection = self.new_injection(cx, id);
         let fault = &self.chaos.faults[id];
-        let Fault { hits, at_once, lasts, .. } = *fault;
+        let Fault { hits, at_once, .. } = *fault;
         let is_probabilistic = fault.schedule.chance().is_some();
         let victims = match hits {
             Hits::Named => 1,
@@ -224,7 +229,7 @@ impl World {
         disruption.inject(self, cx, &mut injection);
         self.chaos.faults[id].disruption = disruption;
         if !at_once {
-            if let Some(lasts) = lasts {
+            if let Some(lasts) = injection.lasts {
                 cx.after(lasts, Event::Revert(injection.id));
             }
             self.chaos.active.push(injection);
@@ -244,6 +249,7 @@ impl World {
     /// Creates the next injection of a fault, and selects its victims.
     fn new_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> Injection {
         let mut rng = self.chaos.faults[id].rng.clone();
+        let lasts = self.chaos.draw_duration(id);
         let senders = self.choose_senders(cx, id, &mut rng);
         let fault = &self.chaos.faults[id];
         let hits = fault.hits;
@@ -255,7 +261,7 @@ impl World {
         let mut zones = Vec::new();
         let mut members = Vec::new();
         let mut hosting_zones = Vec::new();
-        let ends = fault.lasts.map_or(Time::MAX, |duration| cx.now + duration);
+        let ends = lasts.map_or(Time::MAX, |duration| cx.now + duration);
         let is_outside_pods =
             hits.are_members() || target.component.is_some() || self.chaos.member_choices.contains_key(&id);
         match hits {
@@ -302,13 +308,8 @@ impl World {
             Hits::Zones | Hits::Regions => {
                 let count = target.count.or(target.share.is_none().then_some(1));
                 let among = Target { count, ..target.clone() };
-                let mut places = self.cluster.places_in(&target);
+                let places = self.losable_places(&target);
                 let hosting = self.hosting_places(&target);
-                // If the target matches no zone with nodes, fall back to the zones that host Raft members or remote
-                // components.
-                if places.is_empty() {
-                    places.clone_from(&hosting);
-                }
                 let drawn = if hits == Hits::Zones {
                     let identity = |zone| super::target::identity_of_zone(&self.network, &places, zone);
                     let drawn = among.draw(places.clone(), chance, identity, &mut rng);
@@ -349,8 +350,15 @@ impl World {
             effects,
             affects_new_pods: self.chaos.on_new_pods.contains(&id),
             is_outside_pods,
+            lasts,
             ends,
         }
+    }
+
+    /// The zones of the target that have nodes, or else those that host Raft members or remote components.
+    pub(super) fn losable_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
+        let places = self.cluster.places_in(target);
+        if places.is_empty() { self.hosting_places(target) } else { places }
     }
 
     /// The zones of the target that have Raft members or servers of remote components, in order.

@@ -3,9 +3,9 @@
 use gameday_algorithms::ids::FaultId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::Rng;
 use sim_core::order::Order;
 use sim_core::sim::Cx;
+use sim_core::{Draw, Rng};
 
 use super::draws::VictimKind;
 use super::{Chaos, Hits, Target};
@@ -61,6 +61,23 @@ impl World {
         Some(senders)
     }
 
+    /// Selects one running member, whatever its role.
+    fn choose_any_member(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: FaultId,
+        target: &Target,
+        rng: &mut Rng,
+    ) -> Vec<GroupMember> {
+        let mut candidates = self.first_members(cx, target, Hits::Members, usize::MAX);
+        candidates.order_by(Ord::cmp);
+        let victims = Vec::from_iter(candidates.get(rng.below(candidates.len().max(1))).copied());
+
+        self.note_draw(id, &candidates, &victims, |_, (group, member)| vec![VictimKind::Follower(group, member)]);
+        self.note_members_by_place(id, &victims);
+        victims
+    }
+
     /// Selects members for a fault in each group that `target` names. A `choice` never selects one of the `senders`.
     pub(super) fn choose_members(
         &mut self,
@@ -73,6 +90,9 @@ impl World {
         let hits = self.chaos.faults[id].hits;
         let count = target.count.or(hits.are_members().then_some(1)).map_or(usize::MAX, |count| count as usize);
         let Some(choice) = choice else {
+            if self.chaos.faults[id].schedule.is_per_candidate() {
+                return self.choose_any_member(cx, id, target, rng);
+            }
             return self.first_members(cx, target, hits, count);
         };
 

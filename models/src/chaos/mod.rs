@@ -19,6 +19,7 @@
 
 mod component_hosts;
 pub(crate) mod draws;
+mod failure_rates;
 pub(crate) mod faults;
 mod injection;
 pub(crate) mod member_choice;
@@ -380,6 +381,8 @@ pub(crate) struct Chaos {
     victims: victims::VictimLog,
     draws: BTreeMap<FaultId, draws::Draws>,
     member_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
+    /// The distribution and the random stream of each fault whose duration varies.
+    durations: BTreeMap<FaultId, (Sampler, Rng)>,
     sender_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
     /// The faults that also affect the pods that start later.
     on_new_pods: BTreeSet<FaultId>,

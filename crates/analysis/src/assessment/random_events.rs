@@ -158,7 +158,8 @@ fn has_narrow_check(scenario: &Scenario) -> bool {
         expect.good == Some(Ratio::ONE) && (has_steady_errors || sees_injected_errors)
     });
 
-    has_window && scenario.injections().any(|spec| spec.when.is_random()) || forbids_random_errors
+    has_window && scenario.injections().any(|spec| spec.when.is_random() || spec.random_duration.is_some())
+        || forbids_random_errors
 }
 
 /// Whether chance decides which changes reach production.

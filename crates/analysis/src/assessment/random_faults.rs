@@ -34,7 +34,7 @@ const NAMED_MAX: usize = 6;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct FaultDraws {
     name: String,
-    /// Whether chance decides when or whether the fault occurs.
+    /// Whether chance decides when or whether the fault occurs, or when it ends.
     has_random_times: bool,
     /// The time of the last injection as a fraction of the run, if the times are random.
     last_at: Option<f64>,
@@ -61,7 +61,7 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
 
     let mut found = Vec::new();
     for ((id, spec), name) in (0..).map(FaultId).zip(layout.scenario.injections()).zip(&layout.faults) {
-        let has_random_times = spec.when.is_random();
+        let has_random_times = spec.when.is_random() || spec.random_duration.is_some();
         let has_random_delay = spec.people.is_some_and(|(_, takes)| varies(takes));
         if !(has_random_times || has_random_delay || chaos.draws.contains_key(&id)) {
             continue;

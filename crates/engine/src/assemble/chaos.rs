@@ -19,6 +19,9 @@ impl Assembly<'_> {
             // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
             let mut fault = chaos::Fault::on_schedule(title, spec.what, spec.when.build(&context), &context, self.seed);
             (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
+            if fault.schedule.is_per_candidate() {
+                fault.target.count = Some(1);
+            }
             fault.lasts = spec.lasts;
             fault.until = spec.until.map(|trigger| trigger.resolve(&context));
             if let Some(Fault { what: Disruption::Slow(slow), whole: true, .. }) = self.scenario.faults.get(index) {
@@ -32,6 +35,10 @@ impl Assembly<'_> {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
             });
+            if let Some(duration) = spec.random_duration {
+                let rng = self.seed.stream(&format!("fault/{title}/durations"));
+                world.set_random_duration(id, duration.sampler(&self.inputs.recordings), rng);
+            }
             if let Some(status) = self.scenario.faults.get(index).and_then(|fault| fault.status) {
                 world.set_fault_status(id, status);
             }

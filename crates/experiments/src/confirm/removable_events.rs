@@ -160,7 +160,7 @@ fn keep_timing(scenario: &mut Scenario, original: &Scenario, timings: &Timings, 
             fault.when = Schedule::Times(Times(starts));
         }
         if fault.until.as_ref().is_some_and(is_removed) {
-            fault.lasts = lasted(times).or(fault.lasts);
+            fault.lasts = lasted(times).map(Into::into).or(fault.lasts.take());
         }
     }
     for (action, times) in scenario.actions.iter_mut().zip(&timings[original.faults.len()..]) {

@@ -160,7 +160,7 @@ impl TrialFault {
                 target,
                 from: Target::default(),
                 when,
-                lasts,
+                lasts: lasts.map(Into::into),
                 until: None,
                 status: None,
                 whole: false,

@@ -18,7 +18,6 @@ released_struct! {
     /// A fault to inject: its type, target, schedule and duration.
     Fault => internal::Fault {
         name: Option<String>,
-        lasts: Option<SimDuration>,
         status: Option<u16>,
     }
     converted {
@@ -28,7 +27,18 @@ released_struct! {
         when: Schedule,
         until: Option<Trigger>,
     }
+    adapted {
+        lasts: Option<SimDuration> => (to_duration, from_duration),
+    }
     added { whole: false, new_pods: false }
+}
+
+fn to_duration(lasts: &Option<SimDuration>) -> Option<internal::FaultDuration> {
+    lasts.map(Into::into)
+}
+
+fn from_duration(lasts: &Option<internal::FaultDuration>) -> Option<SimDuration> {
+    lasts.as_ref()?.fixed()
 }
 
 impl Fault {

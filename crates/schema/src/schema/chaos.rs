@@ -11,7 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};
 
-use super::{NameOrNumber, Scenario, Service};
+use super::{FaultDuration, NameOrNumber, Scenario, Service};
 
 /// A fault to inject: its type, target, schedule and duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -32,8 +32,11 @@ pub struct Fault {
     pub from: Target,
     /// When the fault is injected: at fixed times, periodically, at random or on an event.
     pub when: Schedule,
-    /// Duration of each injection, after which the fault is cleared. If omitted, it is never cleared.
-    pub lasts: Option<SimDuration>,
+    /// Duration of each injection, after which the fault is cleared: fixed, such as "30min", or a distribution of repair
+    /// times. If omitted, it is never cleared.
+    #[serde(default)]
+    #[schemars(schema_with = "FaultDuration::optional_schema")]
+    pub lasts: Option<FaultDuration>,
     /// Condition that clears the fault before `lasts` elapses. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Trigger>,
@@ -55,7 +58,17 @@ impl Fault {
     /// How long the fault's target takes to restart, if it crashes a Raft member or a remote component.
     pub fn restart_time(&self) -> Option<SimDuration> {
         let default = self.what.properties().default_restart.filter(|_| self.target.is_outside_pods())?;
-        Some(self.lasts.unwrap_or(default))
+        Some(self.fixed_duration().unwrap_or(default))
+    }
+
+    /// The value of `lasts`, if it does not vary.
+    pub fn fixed_duration(&self) -> Option<SimDuration> {
+        self.lasts.as_ref()?.fixed()
+    }
+
+    /// The value of `lasts`, if it varies.
+    pub fn random_duration(&self) -> Option<&Distribution> {
+        self.lasts.as_ref().filter(|duration| duration.fixed().is_none()).map(|duration| &duration.0)
     }
 
     /// The fault as a demand on the system: without the surge of an upgrade, which a team chooses.
@@ -106,8 +119,10 @@ pub struct InjectionSpec<'a> {
     pub from: &'a Target,
     /// The injection schedule.
     pub when: &'a Schedule,
-    /// The duration of each injection.
+    /// The duration of each injection, if it is fixed.
     pub lasts: Option<SimDuration>,
+    /// Its distribution otherwise.
+    pub random_duration: Option<&'a Distribution>,
     /// The condition that ends an injection early.
     pub until: Option<&'a Trigger>,
 }
@@ -128,7 +143,8 @@ impl Scenario {
             target: &fault.target,
             from: &fault.from,
             when: &fault.when,
-            lasts: fault.lasts,
+            lasts: fault.fixed_duration(),
+            random_duration: fault.random_duration(),
             until: fault.until.as_ref(),
         });
         let actions = self.actions.iter().enumerate().map(|(index, action)| InjectionSpec {
@@ -142,6 +158,7 @@ impl Scenario {
             from: &ANYWHERE,
             when: &action.when,
             lasts: action.lasts,
+            random_duration: None,
             until: action.until.as_ref(),
         });
         faults.chain(actions)

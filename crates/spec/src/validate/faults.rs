@@ -72,8 +72,12 @@ impl Check<'_> {
             );
         } else if fault.target.is_outside_pods() {
             self.invalid(path, "the target has no pods");
-        } else if count.is_some() || percent.is_some() || matches!(fault.when, Schedule::Monkey(_)) {
-            self.invalid(path, "cannot be combined with `count`, `percent` or Monkey, which select existing pods");
+        } else if count.is_some() || percent.is_some() || matches!(fault.when, Schedule::Monkey(_) | Schedule::Each(_))
+        {
+            self.invalid(
+                path,
+                "cannot be combined with `count`, `percent`, Monkey or Each, which select existing pods",
+            );
         }
     }
 
@@ -113,6 +117,9 @@ impl Check<'_> {
         if let Some(distribution) = injection.what.distribution() {
             self.recorded(&format!("{path}.{}.delay", injection.field), distribution);
         }
+        if let Some(distribution) = injection.random_duration {
+            self.distribution(&format!("{path}.lasts"), distribution);
+        }
         if let Some((_, takes)) = injection.people {
             self.distribution(&format!("{path}.takes"), takes);
         }
@@ -138,7 +145,7 @@ impl Check<'_> {
         let lasts = format!("{path}.lasts");
         let restarts = injection.what.properties().default_restart.is_some() && injection.target.is_outside_pods();
         match (injection.what.at_once().filter(|_| !restarts), injection.lasts) {
-            (Some(why), Some(_)) => self.invalid(&lasts, why),
+            (Some(why), fixed) if fixed.is_some() || injection.random_duration.is_some() => self.invalid(&lasts, why),
             (None, Some(SimDuration::ZERO)) => {
                 self.invalid(&lasts, "`lasts` must be greater than 0s; omit it to last until the end of the run");
             }
@@ -147,7 +154,22 @@ impl Check<'_> {
         if let (Some(why), Some(_)) = (injection.what.at_once(), injection.until) {
             self.invalid(&format!("{path}.until"), why);
         }
+        if let Schedule::Each(_) = injection.when {
+            self.failure_rate(injection);
+        }
         self.kind(injection, injection.what.hits());
+    }
+
+    /// Checks that a fault with the schedule `Each` has candidates that can fail one by one.
+    fn failure_rate(&mut self, InjectionSpec { path, kind, what, people, target, .. }: &InjectionSpec<'_>) {
+        if people.is_some() || matches!(what.hits(), Hits::Named | Hits::Calls) || target.workload.is_some() {
+            let message = format!("Each needs a fault on pods, nodes, zones or servers; use Random for this {kind}");
+            self.invalid(&format!("{path}.when"), message);
+        } else if target.count.is_some() || target.percent.is_some() || target.member.is_some() {
+            let message =
+                "Each fails every candidate independently; remove `count`, `percent` and `member`, or use Random";
+            self.invalid(&format!("{path}.target"), message);
+        }
     }
 
     /// Checks that a fault's name is unique and not empty, because results and triggers identify faults by name.

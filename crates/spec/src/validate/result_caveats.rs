@@ -148,7 +148,6 @@ fn largest_group_in(scenario: &Scenario, service: &Service, region: &str) -> u32
 fn expected_injections(scenario: &Scenario, fault: &Fault) -> f64 {
     let Some(interval) = fault.when.interval() else { return 1.0 };
     let rounds = scenario.duration.as_secs_f64() / interval.as_secs_f64();
-    let Schedule::Monkey(monkey) = &fault.when else { return rounds };
 
     let mut candidates = 0.0;
     for (name, service) in &scenario.services {
@@ -156,7 +155,11 @@ fn expected_injections(scenario: &Scenario, fault: &Fault) -> f64 {
             candidates += f64::from(service.replica_count().max(1));
         }
     }
-    rounds * (monkey.level * candidates).min(1.0)
+    match &fault.when {
+        Schedule::Monkey(monkey) => rounds * (monkey.level * candidates).min(1.0),
+        Schedule::Each(_) if fault.what.hits() == Hits::Pods && !fault.target.is_outside_pods() => rounds * candidates,
+        _ => rounds,
+    }
 }
 
 /// Returns a warning if the scenario is expected to have more fault injections than a run can record.

@@ -5,6 +5,7 @@
 //! removing a fault does not shift the times of the others.
 
 mod business_hours;
+mod each;
 mod fixed_interval;
 mod fixed_time;
 mod listed_times;
@@ -47,6 +48,18 @@ pub trait Recur: DynClone {
     /// `None`, which means that the target's count or percentage applies.
     fn chance(&self) -> Option<f64> {
         None
+    }
+
+    /// Whether the rate depends on the number of possible victims. `strikes` then decides about each due injection.
+    #[doc(hidden)]
+    fn is_per_candidate(&self) -> bool {
+        false
+    }
+
+    /// Whether one of so many `candidates` fails now. It is called before `next`.
+    #[doc(hidden)]
+    fn strikes(&mut self, _candidates: usize, _rng: &mut Rng) -> bool {
+        true
     }
 }
 
@@ -96,6 +109,8 @@ open_strategies! {
         Monkey(Monkey),
         /// On a trigger, such as a ready replica count crossing a threshold, a fault ending or a check failing.
         On(On),
+        /// At a failure rate: each pod, node, zone or member fails independently, such as once a year.
+        Each(each::Each),
     }
 }
 

@@ -3,6 +3,7 @@
 mod cluster_messages;
 mod every_message;
 mod every_target;
+mod failure_rates;
 mod raft_members;
 mod stateful_servers;
 

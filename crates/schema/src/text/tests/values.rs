@@ -107,7 +107,7 @@ fn wrong_types_ranges_and_units_are_explained() {
       |
       = help: add the unit, for example "1800s" or "1800ms"
 
-    error[E005]: expected a duration with a unit (d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "1800"
+    error[E005]: expected a duration with a unit (y, w, d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "1800"
      --> shop.ron:4:15
       |
     4 |     duration: "1800",
@@ -123,7 +123,7 @@ fn wrong_types_ranges_and_units_are_explained() {
       |
       = help: write "30min"
 
-    error[E005]: expected a duration with a unit (d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "30 minutes"
+    error[E005]: expected a duration with a unit (y, w, d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "30 minutes"
      --> shop.ron:4:15
       |
     4 |     duration: "30 minutes",

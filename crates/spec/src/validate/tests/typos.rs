@@ -30,7 +30,7 @@ fn negative_values_missing_units_and_wrong_variants_get_specific_help() {
        |
        = help: the value must not be negative
 
-    error[E005]: expected a duration with a unit (d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "2"
+    error[E005]: expected a duration with a unit (y, w, d, h, min, s, ms, us, ns), such as "250ms" or "1h30min", found "2"
       --> shop.ron:21:37
        |
     21 |                 readiness: (period: "2"),

@@ -1,0 +1,53 @@
+//! Applies failure rates that are stated for each possible victim, and draws repair times.
+
+use gameday_algorithms::ids::FaultId;
+use sim_core::sim::Cx;
+use sim_core::{Rng, Sampler, SimDuration};
+
+use super::{Chaos, Hits};
+use crate::world::World;
+
+impl World {
+    /// Makes each injection of a fault draw its duration, instead of using `lasts`.
+    #[doc(hidden)]
+    pub fn set_random_duration(&mut self, fault: FaultId, duration: Sampler, rng: Rng) {
+        self.chaos.durations.insert(fault, (duration, rng));
+    }
+
+    /// Whether a fault that is due takes place.
+    pub(super) fn strikes(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> bool {
+        if !self.chaos.faults[id].schedule.is_per_candidate() {
+            return true;
+        }
+
+        let candidates = self.count_candidates(cx, id);
+        let fault = &mut self.chaos.faults[id];
+        fault.schedule.strikes(candidates, &mut fault.times)
+    }
+
+    /// The number of victims among which an injection would now choose.
+    fn count_candidates(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> usize {
+        let hits = self.chaos.faults[id].hits;
+        let target = self.chaos.faults[id].target.clone();
+        match hits {
+            _ if target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
+            _ if hits.are_members() || target.component.is_some() => {
+                self.first_members(cx, &target, hits, usize::MAX).len()
+            }
+            Hits::Nodes => self.cluster.nodes_in(&target, false).len(),
+            Hits::Zones => self.losable_places(&target).len(),
+            Hits::Regions => self.losable_places(&target).chunk_by(|first, second| first.0 == second.0).count(),
+            _ => self.cluster.pods_in(&target).len(),
+        }
+    }
+}
+
+impl Chaos {
+    /// Draws the duration of a fault's next injection. `None` if it has no time limit.
+    pub(super) fn draw_duration(&mut self, id: FaultId) -> Option<SimDuration> {
+        match self.durations.get_mut(&id) {
+            Some((sampler, rng)) => Some(sampler.draw(rng).max(SimDuration::from_nanos(1))),
+            None => self.faults[id].lasts,
+        }
+    }
+}
