@@ -71,18 +71,19 @@ impl<'a> Repairs<'a> {
     /// false if no repair applies, or if the value has already been repaired.
     pub(crate) fn extend(&mut self, failure: &Failure) -> bool {
         let (hit, rest) = self.outline.follow(&failure.path);
-        let at_value = failure.at == hit.node.span.start;
+        let node = without_some(hit.node, self.outline.text);
+        let at_value = failure.at == node.span.start;
         let repair = match &failure.error {
-            Error::ExpectedStructLike if failure.at >= hit.node.span.end => Repair::Defaults,
+            Error::ExpectedStructLike if failure.at >= node.span.end => Repair::Defaults,
             error if at_value && expects_identifier(error) => Repair::Constant,
             Error::ExpectedString if at_value => Repair::Quotes,
             Error::InvalidValueForType { expected, .. } if is_quantity(expected) => Repair::Quotes,
             _ => return false,
         };
-        if !rest.is_empty() || !repair.fits(hit.node, self.source) || self.for_node(hit.node).is_some() {
+        if !rest.is_empty() || !repair.fits(node, self.source) || self.for_node(node).is_some() {
             return false;
         }
-        let mut alike = vec![hit.node];
+        let mut alike = vec![node];
         collect_alike(&self.outline.root, &failure.path, self.outline.text, &mut alike);
         for node in alike.into_iter().filter(|node| repair.fits(node, self.source)) {
             self.made.entry(node.span.start).or_insert((node.span.end, repair));
@@ -144,10 +145,21 @@ pub(crate) fn expects_identifier(error: &Error) -> bool {
     matches!(error, Error::ExpectedIdentifier | Error::SuggestRawIdentifier(_) | Error::InvalidIdentifier(_))
 }
 
+/// The value inside `Some(…)`, which is no step of a path, or else `node` itself.
+fn without_some<'n>(node: &'n Node, text: &str) -> &'n Node {
+    if let Kind::Group(group) = &node.kind
+        && let Body::Tuple(items) = &group.body
+        && let ("Some", [value]) = (&text[group.name.clone()], &items[..])
+    {
+        return value;
+    }
+    node
+}
+
 /// Collects the values whose path differs from `path` in map keys and list indices only.
 fn collect_alike<'n>(node: &'n Node, path: &[Segment], text: &str, alike: &mut Vec<&'n Node>) {
     let Some((segment, rest)) = path.split_first() else {
-        alike.push(node);
+        alike.push(without_some(node, text));
         return;
     };
     if let Kind::Group(group) = &node.kind {
