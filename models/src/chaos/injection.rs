@@ -43,6 +43,7 @@ pub struct Injection {
     affects_new_pods: bool,
     /// Whether the target is a component or the control plane, rather than pods or nodes.
     pub(super) is_outside_pods: bool,
+    pub(super) began: Time,
     lasts: Option<SimDuration>,
     /// When the fault's `lasts` elapses, or `Time::MAX`.
     pub(super) ends: Time,
@@ -350,6 +351,7 @@ impl World {
             effects,
             affects_new_pods: self.chaos.on_new_pods.contains(&id),
             is_outside_pods,
+            began: cx.now,
             lasts,
             ends,
         }

@@ -24,10 +24,11 @@ pub enum MemberChoice {
 }
 
 impl Chaos {
-    /// Whether a fault selects a member by its role, so that no election decides whether it hits the leader.
+    /// Whether the roles that a fault names decide if it hits the leader. Otherwise an election does.
     pub(super) fn names_role(&self, fault: FaultId) -> bool {
-        let choices = [self.member_choices.get(&fault), self.sender_choices.get(&fault)];
-        choices.into_iter().flatten().any(|choice| !matches!(choice, MemberChoice::Number(_)))
+        let choices = [&self.member_choices, &self.sender_choices].map(|map| map.get(&fault).copied());
+        let has_number = choices.iter().any(|choice| matches!(choice, Some(MemberChoice::Number(_))));
+        choices.contains(&Some(MemberChoice::Leader)) || choices.contains(&Some(MemberChoice::Follower)) && !has_number
     }
 }
 
@@ -53,7 +54,13 @@ impl World {
         let choice = *self.chaos.sender_choices.get(&id)?;
         let from = self.chaos.faults[id].from.clone();
 
-        let mut senders = self.choose_members(cx, id, (&from, Some(choice)), &[], rng);
+        let mut receivers = Vec::new();
+        if let Some(&number @ MemberChoice::Number(_)) = self.chaos.member_choices.get(&id) {
+            let target = self.chaos.faults[id].target.clone();
+            receivers = self.choose_members(cx, id, (&target, Some(number)), &[], rng);
+        }
+
+        let mut senders = self.choose_members(cx, id, (&from, Some(choice)), &receivers, rng);
         senders.order_by(Ord::cmp);
         if matches!(choice, MemberChoice::Number(_)) && !self.chaos.names_role(id) {
             self.note_members_by_place(id, &senders);
@@ -78,13 +85,13 @@ impl World {
         victims
     }
 
-    /// Selects members for a fault in each group that `target` names. A `choice` never selects one of the `senders`.
+    /// Selects members for a fault in each group that `target` names. A `choice` never selects the fault's `other_end`.
     pub(super) fn choose_members(
         &mut self,
         cx: &mut Cx<'_, World>,
         id: FaultId,
         (target, choice): (&Target, Option<MemberChoice>),
-        senders: &[GroupMember],
+        other_end: &[GroupMember],
         rng: &mut Rng,
     ) -> Vec<GroupMember> {
         let hits = self.chaos.faults[id].hits;
@@ -105,7 +112,7 @@ impl World {
             candidates.order_by(Ord::cmp);
             candidates.dedup();
         }
-        candidates.retain(|member| !senders.contains(member));
+        candidates.retain(|member| !other_end.contains(member));
         candidates.retain(|&(group, member)| {
             let leads = self.consensus_group(group).latest_leader() == Some(member);
             match choice {

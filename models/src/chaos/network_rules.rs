@@ -75,6 +75,7 @@ pub(super) struct Rule {
     senders: Option<Drawn>,
     both_ways: bool,
     disturbance: Disturbance,
+    began: Time,
     /// The time by which the rule will have been removed.
     ends: Time,
 }
@@ -211,6 +212,19 @@ impl Links {
     /// Whether any rule can affect the messages of a node itself.
     pub(crate) fn reach_nodes(&self) -> bool {
         self.rules.iter().any(Rule::is_between_machines)
+    }
+
+    /// Since when a rule has affected the messages between two ends, in either direction.
+    pub(crate) fn disturbed_since(
+        &self,
+        first: Side,
+        second: Side,
+        servers: &Servers,
+        cluster: &Cluster,
+    ) -> Option<Time> {
+        let covers =
+            |rule: &&Rule| rule.covers(first, second, servers, cluster) || rule.covers(second, first, servers, cluster);
+        self.rules.iter().filter(covers).map(|rule| rule.began).min()
     }
 
     /// Whether `to` refuses connections from `from`.
@@ -541,6 +555,7 @@ impl Chaos {
             drawn: injection.drawn(),
             senders: injection.senders.clone().map(Drawn::Members),
             both_ways,
+            began: injection.began,
             ends: injection.ends,
             disturbance,
         });
@@ -556,6 +571,7 @@ impl Chaos {
             drawn: None,
             senders: None,
             both_ways: false,
+            began: since,
             ends: Time::MAX,
             disturbance: Disturbance::DnsOutage { since, cache },
         });

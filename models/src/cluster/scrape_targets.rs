@@ -134,10 +134,15 @@ impl World {
             None => replica.has_free_worker() || replica.room() > 0,
         };
         let rng = self.cluster.pods[pod].rng.branch(now.as_nanos());
+        let (monitor, target) = (Side::Watcher(from), Side::Replica(id));
+        // No scrape can have timed out yet under a fault that is younger than the timeout.
+        let disturbed_since = self.chaos.links().disturbed_since(monitor, target, &self.servers, &self.cluster);
+        let is_too_early = disturbed_since.is_some_and(|time| now < time + TIMEOUT);
+
         replica.pod == Some(pod)
             && replica.reachability == Reachability::Listening
             && !replica.is_paused()
             && in_time()
-            && self.message_delays(now).round_trips(1, Side::Watcher(from), Side::Replica(id), rng) < TIMEOUT
+            && (is_too_early || self.message_delays(now).round_trips(1, monitor, target, rng) < TIMEOUT)
     }
 }

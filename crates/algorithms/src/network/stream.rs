@@ -8,7 +8,8 @@
 //! A receiver that has read nothing for five seconds reconnects, and the waiting messages are lost. That is etcd's
 //! `ConnReadTimeout` in `rafthttp`.
 //!
-//! Not modelled: message sizes, and the receiver's window.
+//! Not modelled: message sizes, the receiver's window, and the longer dial timeout that comes with a longer election
+//! timeout.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;

@@ -474,7 +474,7 @@ impl StoreState {
         }
         self.group.step(member, Input::Applied(index));
         if self.catching_up.contains(member) && self.applied - index <= self.settings.group.raft.trailing {
-            self.note_caught_up(env, member);
+            self.end_catching_up(env, member);
         }
         self.compact(member, index);
     }
@@ -656,6 +656,11 @@ impl ComponentModel for StoreState {
     fn convene(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
         self.fail_over_clients(env);
+        for member in self.catching_up.iter() {
+            if !self.group.is_up(member) {
+                self.end_catching_up(env, member);
+            }
+        }
         self.schedule_next_step(env);
         if self.settings.check && self.group.is_healthy() != self.liveness_deadline.is_some() {
             let grace_period = self.settings.group.raft.election_timeout.1 * LIVENESS_TIMEOUTS;

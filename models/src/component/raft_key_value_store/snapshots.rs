@@ -69,7 +69,7 @@ impl StoreState {
         })
     }
 
-    pub(super) fn note_caught_up(&mut self, env: &mut Env<'_, '_>, member: MemberId) {
+    pub(super) fn end_catching_up(&mut self, env: &mut Env<'_, '_>, member: MemberId) {
         self.catching_up = self.catching_up.without(member);
         if self.catching_up.is_empty() {
             env.note_mechanism(Mechanism::CaughtUp);

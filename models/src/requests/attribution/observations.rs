@@ -31,7 +31,7 @@ pub enum Mechanism {
     RunningPrimaryReplaced(ComponentId),
     /// A member of this store needs another snapshot as soon as it has restored one.
     SnapshotLoop(ComponentId),
-    /// The members of this store that have restored a snapshot have caught up with the log.
+    /// The members of this store that have restored a snapshot have caught up with the log, or have stopped.
     CaughtUp(ComponentId),
     /// The network delays the messages between this store and a client.
     LateMessages(ComponentId),

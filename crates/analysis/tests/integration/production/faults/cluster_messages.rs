@@ -133,11 +133,20 @@ fn geo_dns_leaves_a_region_that_its_health_checks_do_not_reach() {
     for what in ["Partition", r#"Loss(share: "95%")"#, r#"Latency(delay: "3s")"#] {
         let text = format!(
             r#"Scenario(name: "geo", duration: "10min", regions: {{ "eu": (city: "frankfurt"), "us": (city: "new-york") }},
-            services: {{ "api": (balancer: GeoDns(), endpoints: {{ "get": [Work("5ms")] }}) }},
+            services: {{ "api": (replicas: 2, balancer: GeoDns(), endpoints: {{ "get": [Work("5ms")] }}) }},
             workloads: {{ "users": (to: "api/get", from: "us", rate: "6/s", policies: [Timeout("1s")]) }},
             faults: [(what: {what}, target: (service: "api", region: "us"), when: At("1min"))])"#
         );
         let loaded = gameday_analysis::parse(&Source::new("geo.ron", text), Path::new(".")).unwrap();
         assert_near(errors(&simulate(&loaded), "users"), 20.0, 8.0);
     }
+}
+
+#[test]
+fn a_scrape_fails_only_after_its_timeout() {
+    let monitoring = r#"monitoring: (rules: ["groups:\n- name: g\n  rules:\n  - alert: Down\n    expr: up == 0\n"])"#;
+    let results = run("", &format!("what: Partition, {API}"), monitoring);
+
+    let fired: f64 = results.entries("alerts", ["firing_s"])[0][0].parse().unwrap();
+    assert!((70.0..=120.0).contains(&fired), "{fired}");
 }

@@ -53,14 +53,14 @@ fn each_candidate_fails_at_the_stated_rate() {
     ];
     for (what, candidates) in cases {
         let results = run(&format!("what: {what}, {HOURLY}"), "");
-        assert_poisson(value(&results, "fault", "it", "injections"), 100.0 * candidates);
+        assert_poisson(value(&results, "fault", "it", "strikes"), 100.0 * candidates);
     }
 }
 
 #[test]
 fn a_leader_fails_as_often_as_any_other_member() {
     let results = run(&format!(r#"what: LoseMembers, target: (component: "kv"), {HOURLY}"#), "");
-    assert_poisson(value(&results, "fault", "it", "injections"), 500.0);
+    assert_poisson(value(&results, "fault", "it", "strikes"), 500.0);
     assert_poisson(value(&results, "component", "kv", "leader_changes"), 100.0);
 }
 
@@ -68,7 +68,7 @@ fn a_leader_fails_as_often_as_any_other_member() {
 fn more_pods_fail_more_often() {
     let scale = r#"actions: [(do: Scale(service: "app", to: 24), when: At("50h"))]"#;
     let results = run(&format!("what: Pause, {HOURLY}"), scale);
-    assert_poisson(value(&results, "fault", "it", "injections"), 50.0 * 6.0 + 50.0 * 24.0);
+    assert_poisson(value(&results, "fault", "it", "strikes"), 50.0 * 6.0 + 50.0 * 24.0);
 }
 
 #[test]

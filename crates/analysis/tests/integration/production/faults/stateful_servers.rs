@@ -118,4 +118,24 @@ fn a_snapshot_loop_does_not_pass_even_if_no_client_uses_the_member() {
     let store = r#"Store(group: (raft: (trailing: 50)), snapshots: (size: "1GB", every: 50))"#;
     let results = run(store, r#"to: "put""#, r#"what: Crash, target: (component: "it", zone: 2), lasts: "20s""#);
     assert!(objects(&results, "one snapshot after another"));
+
+    let member = r#"target: (component: "it", zone: 2)"#;
+    let faults = format!(r#"what: Crash, {member}, lasts: "20s"), (when: At("2min"), what: LoseMembers, {member}"#);
+    assert!(!objects(&run(store, r#"to: "put""#, &faults), "one snapshot after another"));
+}
+
+#[test]
+fn a_cut_at_a_numbered_member_does_not_pass_until_it_has_hit_the_leader() {
+    for (numbered, other) in [("from", "target"), ("target", "from")] {
+        let spares_leader = |number: &u32| {
+            let ends = format!(
+                r#"{numbered}: (component: "it", member: Number({number})), {other}: (component: "it", member: Follower)"#
+            );
+            objects(
+                &run("Store()", r#"to: "peek""#, &format!(r#"what: Partition, lasts: "5s", {ends}"#)),
+                "the leader of it",
+            )
+        };
+        assert_eq!((0..3).filter(spares_leader).count(), 2, "{numbered}");
+    }
 }
