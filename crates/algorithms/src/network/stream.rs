@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use sim_core::{Draw, RequestRng, SimDuration, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::congestion::{RoundTrip, Window};
 use super::impairment::Impairment;
@@ -24,7 +24,7 @@ pub(crate) const READ_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 /// The time between two keepalives of an idle stream.
 pub(crate) const KEEPALIVE_EVERY: SimDuration = SimDuration::from_nanos(READ_TIMEOUT.as_nanos() / 3);
 /// The time from one attempt to connect to the next: etcd's `peerDialTimeout`, and the time that Go takes to notice.
-const DIAL_EVERY: SimDuration = SimDuration::from_millis(2_002);
+const DIAL_EVERY: SimDuration = SimDuration::from_millis(2_001);
 /// Linux's first timeout for a SYN, and the steps to which its timer wheel rounds that up.
 const SYN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 const TIMER_STEP: SimDuration = SimDuration::from_millis(32);
@@ -235,7 +235,7 @@ impl<T: Clone> Stream<T> {
     fn dial(&mut self, path: &mut Path<'_>) {
         *self = Stream::default();
 
-        let repeated_at = path.now + SYN_TIMEOUT + TIMER_STEP.scale(path.rng.unit());
+        let repeated_at = Time::from_nanos((path.now + SYN_TIMEOUT).as_nanos().next_multiple_of(TIMER_STEP.as_nanos()));
         self.send_syn(path, (repeated_at, Timer::Syn(path.now)));
     }
 

@@ -84,7 +84,7 @@ struct StoreState {
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
     /// The random stream that staggers the initial leases. For each service's initial leader, it draws the time since
-    /// the last lease renewal.
+    /// the last lease renewal. It also decides the race of a leader that resumes.
     phases: RequestRng,
     /// The random stream for the network between clients and members.
     losses: RequestRng,
@@ -162,6 +162,10 @@ const KINDS: u64 = 8;
 
 /// How long a client waits before it tries another member after getting no response (etcd's `backoffWaitBetween`).
 const PAUSE: SimDuration = SimDuration::from_millis(25);
+
+/// How often a leader that resumes appends the writes that have waited for it before it learns of its successor, and
+/// so loses them. Two goroutines race for this in etcd, which lost them in two of nine recorded pauses.
+const STALE_APPEND_CHANCE: f64 = 0.25;
 
 /// The minimum time that a replica waits before it repeats its request to become its service's leader.
 const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
@@ -343,12 +347,12 @@ impl StoreState {
             return;
         };
         operation.held_by = None;
+        let mut race = self.phases.branch(self.group.member(member).term());
 
         match self.group.member(member).leader() {
             Some(leader) if leader == member => self.propose(leader, id),
             _ if self.settings.retry_writes || !self.group.is_up(member) => {}
-            // A leader that resumes appends the writes that have waited for it, before it learns of its successor.
-            _ if operation.accepted_by == Some(member) => {}
+            _ if operation.accepted_by == Some(member) && race.chance(STALE_APPEND_CHANCE) => {}
             Some(leader) => self.group.forward(member, leader, id),
             None => operation.held_by = Some(member),
         }

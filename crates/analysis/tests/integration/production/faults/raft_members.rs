@@ -90,9 +90,16 @@ fn only_a_pause_beyond_the_election_timeout_deposes_the_leader() {
     assert_eq!(elections_and_failures(&short), (0.0, 0.0));
     assert_agrees(latency(&short, "p999"), 700.0);
 
-    let (elections, failures) = elections_and_failures(&on_member("Leader", r#"what: Pause, lasts: "5s""#));
+    let (elections, failures) = elections_and_failures(&on_member("Leader", r#"what: Pause, lasts: "10s""#));
     assert_eq!(elections, 1.0);
     assert!(failures > 0.0);
+}
+
+#[test]
+fn a_leader_that_resumes_usually_passes_the_waiting_writes_on() {
+    let pause = r#"faults: [(what: Pause, target: (component: "kv", member: Leader), when: At("30s"), lasts: "3s")]"#;
+    let losses = (1..=20).filter(|seed| store(&run(&format!("seed: {seed}, {pause}")), "gave_up") > 0.0).count();
+    assert!((1..10).contains(&losses), "{losses}");
 }
 
 #[test]
