@@ -195,7 +195,8 @@ impl Assembly<'_> {
         let capped = |weight: &f64| if total > *weight { weight.min(1.5 * (total - weight)) } else { 1.0 };
         let weights: Vec<f64> = weights.iter().map(capped).collect();
         let total: f64 = calls.iter().zip(&weights).map(|(call, weight)| times(call) as f64 * weight).sum();
-        let most = f64::from(i16::MAX) - weights.len() as f64;
+        // Rounding can add 1 to each vote.
+        let most = f64::from(i16::MAX) - calls.iter().map(times).sum::<usize>() as f64;
         let is_exact =
             |scale: &f64| weights.iter().all(|weight| (weight * scale - (weight * scale).round()).abs() < 1e-6);
         let scales = (1..=1_000).map(f64::from).take_while(|scale| total * scale <= most);
