@@ -117,10 +117,10 @@ fn single_events(system: &System<'_>) -> Vec<Omission> {
         }
     }
 
-    for (fault, name) in scenario.faults.iter().zip(&layout.faults) {
-        if let Some(Trigger::Metric(_)) = fault.when.trigger() {
-            let message = format!("the fault {name} waits for a metric, which can cross its limit in skipped time");
-            found.push(Omission::gap(name, message, "give it a rate, or start it with `On(fact: Begins(…))`"));
+    for (spec, name) in scenario.injections().zip(&layout.faults) {
+        if spec.when.trigger().into_iter().chain(spec.until).any(|trigger| matches!(trigger, Trigger::Metric(_))) {
+            let message = format!("{name} waits for a metric, which can cross its limit in skipped time");
+            found.push(Omission::gap(name, message, "use a rate, `lasts` or a trigger such as `Begins(…)` instead"));
         }
     }
 

@@ -124,6 +124,9 @@ fn what_episodes_cannot_see_rules_out_a_pass() {
     let triggered = format!(r#"{harmless}, (what: {ERRORS}, target: (service: "db"), when: On(fact: Begins("it")))"#);
     assert_finding(&system(&triggered, &[]), Verdict::Inconclusive, "does not recover");
 
+    let until = r#"faults[0].until=Metric(name: "api.waiting", above: 100)"#;
+    assert_finding(&system(&harmless, &[until]), Verdict::Inconclusive, "waits for a metric");
+
     let daily = [
         r#"faults[0].when=Every(interval: "1d")"#,
         r#"workloads.users.rate=Wave(mean: "1/s", amplitude: "9%", period: "1d")"#,
