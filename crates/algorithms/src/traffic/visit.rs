@@ -236,7 +236,7 @@ impl Visit {
     }
 
     /// The fundamental matrix of the chain: from each step, the mean number of visits to every step.
-    fn visits(&self) -> Vec<Vec<f64>> {
+    pub fn visits(&self) -> Vec<Vec<f64>> {
         let count = self.steps.len();
         if count > JOURNEY_STEPS_MAX {
             return vec![vec![1.0; count]];

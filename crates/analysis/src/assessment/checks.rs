@@ -211,10 +211,16 @@ fn judge(samples: &[&CheckSample], values: &[f64], found: &CheckEstimate, is_ste
     }
 }
 
-/// Whether most journeys were cut short, or their share could move a value in this range beyond the limit.
+/// Whether most journeys were cut short, or they could move a value in this range beyond the limit.
 fn depends_on_unfinished_journeys(samples: &[&CheckSample], (low, high): (f64, f64)) -> bool {
     let rule = &samples[0].rule;
-    let ratio = mean(samples.iter().filter_map(|sample| sample.unfinished_journeys));
+    let unfinished = || samples.iter().filter_map(|sample| sample.unfinished_journeys);
+    let ratio = mean(unfinished().map(|unfinished| unfinished.ratio));
+    let shift = mean(unfinished().map(|unfinished| unfinished.shift));
+    if shift.abs() > 0.0 && rule.verdict(low + shift, high + shift) != Verdict::Pass {
+        return true;
+    }
+
     // A completed share falls as the rest grows. Any other total can only rise.
     let low = if rule.unit == "%" { low - ratio * low.min(100.0 - low) } else { low };
     ratio > 1.0 || ratio > 0.0 && rule.verdict(low, high * (1.0 + ratio)) != Verdict::Pass

@@ -76,9 +76,9 @@ pub(crate) struct CheckSample {
     /// For a percentage of requests: the [latency](super::queue_limits) from which queueing can make requests bad.
     #[serde(default)]
     pub(crate) queue_limit_ms: Option<f64>,
-    /// For a metric of journeys: the [ratio](super::journeys::unfinished_ratio) of those that the run has cut short.
+    /// For a metric of journeys: those that the run has cut short.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) unfinished_journeys: Option<f64>,
+    pub(crate) unfinished_journeys: Option<super::journeys::Unfinished>,
     /// Whether a fault or an incident may have affected the check's window.
     pub(crate) is_disrupted: bool,
     pub(crate) alerts: Option<AlertSample>,
@@ -262,7 +262,7 @@ impl Sampler<'_> {
             left_out: self.left_out(&rule, &found.metric),
             alerts: AlertSample::new(self.layout, self.replication, &found.metric, (rule.above, rule.below)),
             estimated: None,
-            unfinished_journeys: super::journeys::unfinished_ratio(
+            unfinished_journeys: super::journeys::unfinished(
                 self.layout.scenario,
                 &self.replication.measure,
                 &found.metric,

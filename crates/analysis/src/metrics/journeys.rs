@@ -6,6 +6,7 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::schema::Scenario;
 use models::spec::{Funnel, FunnelStep, Visit};
+use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::metric::journey as names;
 use sim_core::metric_value::{Metric, MetricValue};
@@ -74,36 +75,37 @@ impl Period<'_> {
 }
 
 pub(super) fn metrics(scenario: &Scenario, measure: &Measure) -> Vec<MetricValue> {
-    let mut list = Vec::new();
-    for (workload, visit, samples) in journeys(scenario, measure) {
-        let period = Period(samples);
-        let metric = |name: &str, unit, value| MetricValue::new("workload", workload, name, unit, value);
-        let count = |name: &str, value| metric(name, "journeys", value).counted();
+    journeys(scenario, measure).flat_map(metrics_of).collect()
+}
 
-        list.extend([
-            count(names::STARTED, period.started()),
-            count(names::COMPLETED, period.completed()).higher(),
-            count("journeys.left", period.sum(|step| step.left)),
-            count(names::LOST, period.lost()).lower(),
-            count(names::FAILED, period.sum(|step| step.failed)).lower(),
-            count(names::GAVE_UP, period.sum(|step| step.gave_up)).lower(),
-            count(names::STUCK, period.sum(|step| step.stuck)).lower(),
-            period.mean(metric(names::COMPLETED_SHARE, "%", 0.0).higher(), |period| {
-                100.0 * period.completed() / period.ended()
-            }),
-            period.mean(metric(names::LOST_SHARE, "%", 0.0).lower().headline(), |period| {
-                100.0 * period.lost() / period.ended()
-            }),
-            period.mean(metric("journeys.duration.mean", "s", 0.0).lower(), |period| {
-                period.increase(&|funnel| funnel.completed_seconds) / period.completed()
-            }),
-            metric(names::VALUE_COMPLETED, "", period.completed() * visit.value.unwrap_or(1.0)).higher(),
-            metric(names::VALUE_LOST, "", period.lost_values(visit).iter().sum()).lower().headline(),
-        ]);
-        for (index, name) in visit.steps.keys().enumerate() {
-            list.push(count(&format!("steps.{name}.reached"), period.at_step(index, |step| step.reached)));
-            list.push(count(&format!("steps.{name}.lost"), period.at_step(index, FunnelStep::lost)).lower());
-        }
+fn metrics_of((workload, visit, samples): Journey<'_>) -> Vec<MetricValue> {
+    let period = Period(samples);
+    let metric = |name: &str, unit, value| MetricValue::new("workload", workload, name, unit, value);
+    let count = |name: &str, value| metric(name, "journeys", value).counted();
+
+    let mut list = vec![
+        count(names::STARTED, period.started()),
+        count(names::COMPLETED, period.completed()).higher(),
+        count("journeys.left", period.sum(|step| step.left)),
+        count(names::LOST, period.lost()).lower(),
+        count(names::FAILED, period.sum(|step| step.failed)).lower(),
+        count(names::GAVE_UP, period.sum(|step| step.gave_up)).lower(),
+        count(names::STUCK, period.sum(|step| step.stuck)).lower(),
+        period.mean(metric(names::COMPLETED_SHARE, "%", 0.0).higher(), |period| {
+            100.0 * period.completed() / period.ended()
+        }),
+        period.mean(metric(names::LOST_SHARE, "%", 0.0).lower().headline(), |period| {
+            100.0 * period.lost() / period.ended()
+        }),
+        period.mean(metric("journeys.duration.mean", "s", 0.0).lower(), |period| {
+            period.increase(&|funnel| funnel.completed_seconds) / period.completed()
+        }),
+        metric(names::VALUE_COMPLETED, "", period.completed() * visit.value.unwrap_or(1.0)).higher(),
+        metric(names::VALUE_LOST, "", period.lost_values(visit).iter().sum()).lower().headline(),
+    ];
+    for (index, name) in visit.steps.keys().enumerate() {
+        list.push(count(&format!("steps.{name}.reached"), period.at_step(index, |step| step.reached)));
+        list.push(count(&format!("steps.{name}.lost"), period.at_step(index, FunnelStep::lost)).lower());
     }
     list
 }
@@ -116,15 +118,26 @@ pub(super) fn journeys_behind(scenario: &Scenario, measure: &Measure, metric: &M
     Some(Period(&measure.funnels[scenario.workloads.get_index_of(&metric.subject)?]).ended() as u64)
 }
 
-/// If `metric` is one of journeys, how many more are under way at the end than at the start, for each that has ended.
-///
-/// Long journeys are missing from the results, and they may be the few that complete. The ratio is therefore also taken
-/// by their chance of completing.
-pub(super) fn unfinished_ratio(scenario: &Scenario, measure: &Measure, metric: &Metric) -> Option<f64> {
-    let (_, visit, samples) = journeys(scenario, measure).find(|(name, ..)| **name == metric.subject)?;
-    if !visit.has_end() || metrics(scenario, measure).iter().all(|value| value.metric != *metric) {
-        return None;
-    }
+/// How the journeys that a run has cut short bear on a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Unfinished {
+    /// How many more are under way at the end than at the start, for each that has ended. The long journeys may be the
+    /// few that complete, so the ratio is also taken by their chance of completing.
+    pub(crate) ratio: f64,
+    /// The change in the metric from their [coming losses](with_coming_losses).
+    pub(crate) shift: f64,
+}
+
+/// `None` unless `metric` is one of journeys that have an end.
+pub(super) fn unfinished(scenario: &Scenario, measure: &Measure, metric: &Metric) -> Option<Unfinished> {
+    let (name, visit, samples) =
+        journeys(scenario, measure).find(|(name, visit, _)| **name == metric.subject && visit.has_end())?;
+    let value_of =
+        |samples| Some(metrics_of((name, visit, samples)).iter().find(|value| value.metric == *metric)?.value);
+
+    let now = value_of(samples)?;
+    let later = with_coming_losses(visit, samples, metric);
+    let shift = Some(value_of(&later)? - now).filter(|shift| shift.is_finite()).unwrap_or(0.0);
 
     let period = Period(samples);
     let mut open_orders = 0.0;
@@ -133,7 +146,36 @@ pub(super) fn unfinished_ratio(scenario: &Scenario, measure: &Measure, metric: &
         open_orders += chance * period.at_step(index, |step| step.present);
         ended_orders += chance * period.at_step(index, FunnelStep::lost);
     }
-    Some((period.sum(|step| step.present) / period.ended().max(1.0)).max(open_orders / ended_orders.max(1.0)))
+    let ratio = (period.sum(|step| step.present) / period.ended().max(1.0)).max(open_orders / ended_orders.max(1.0));
+    Some(Unfinished { ratio, shift })
+}
+
+/// Adds the losses among the users who are under way. Each step loses the share that it has lost so far. A step that
+/// nobody has got through loses everybody, in the way that `metric` counts.
+fn with_coming_losses(visit: &Visit, samples: &[(Time, Funnel)], metric: &Metric) -> Vec<(Time, Funnel)> {
+    let period = Period(samples);
+    let visits = visit.visits();
+    let mut later = samples.to_vec();
+    let Some((_, funnel)) = later.last_mut() else { return later };
+
+    for (index, step) in funnel.steps.iter_mut().enumerate() {
+        let from_step =
+            |(from, row): (usize, &Vec<f64>)| period.at_step(from, |step| step.present) * row[index].min(1.0);
+        let coming: f64 = visits.iter().enumerate().map(from_step).sum();
+        let through = period.at_step(index, |step| step.reached) - period.at_step(index, |step| step.present);
+        let lost = |count| (coming * (period.at_step(index, count) / through).min(1.0)).round() as u64;
+
+        if through > 0.0 {
+            step.failed += lost(|step| step.failed);
+            step.gave_up += lost(|step| step.gave_up);
+            step.stuck += lost(|step| step.stuck);
+        } else if metric.name == names::GAVE_UP {
+            step.gave_up += coming.round() as u64;
+        } else {
+            step.failed += coming.round() as u64;
+        }
+    }
+    later
 }
 
 pub(super) fn funnel(scenario: &Scenario, measure: &Measure) -> Option<Table> {

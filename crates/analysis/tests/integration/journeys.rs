@@ -124,6 +124,21 @@ fn a_run_that_ends_before_the_late_steps_is_no_pass() {
 }
 
 #[test]
+fn a_rare_long_branch_that_may_fail_is_no_pass() {
+    for (think, errors, verdict) in
+        [("1h", "100%", Verdict::Inconclusive), ("9min", "100%", Verdict::Inconclusive), ("1min", "0%", Verdict::Pass)]
+    {
+        let steps = format!(
+            r#"workloads.users.visit.steps={{ "buy": (to: "web", next: {{ "done": "97%", "review": "3%" }}),
+                "review": (to: "web", think: "{think}"), "pay": (to: "bank") }}"#
+        );
+        let check = r#"expect=[(metric: "users.journeys.lost_share", below: "2%")]"#;
+        let results = run_with(SHOP, &[check, &steps, &format!("services.bank.error_rate={errors}")]);
+        assert_eq!(results.verdict(), verdict, "{think}");
+    }
+}
+
+#[test]
 fn closed_users_start_over() {
     let users = r#"workloads.users=(users: (count: 30, think: "1980ms"), visit: (think: "1s", steps: { "a": (to: "web"), "b": (to: "bank") }))"#;
     near(metric(&run_with(SHOP, &[users]), "journeys.completed"), 30.0 * 600.0 / 3.0, 0.01);
