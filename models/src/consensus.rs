@@ -103,6 +103,8 @@ pub struct ConsensusGroup {
     /// The leader and its term. A new term reveals that the same member has been re-elected, and has therefore
     /// forgotten the requests that it received earlier.
     leader: Option<(MemberId, Term)>,
+    /// The epoch of the group in which `leader` was found.
+    leader_epoch: u64,
     /// The latest term that has had a leader, and the number of such terms that began during the run.
     led_term: Term,
     leader_changes: u64,
@@ -152,6 +154,7 @@ impl ConsensusGroup {
             group: members,
             places,
             leader,
+            leader_epoch: 0,
             led_term: leader.map_or(0, |(_, term)| term),
             leader_changes: 0,
             faults,
@@ -258,8 +261,17 @@ impl ConsensusGroup {
         self.leader_changes
     }
 
+    /// A number that rises whenever the members' view of leadership may have changed.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.group.epoch()
+    }
+
     /// Updates the cached leader. Returns true if the leader or its term has changed.
     pub(crate) fn refresh_leader(&mut self) -> bool {
+        if std::mem::replace(&mut self.leader_epoch, self.group.epoch()) == self.group.epoch() {
+            return false;
+        }
+
         let leader = leader(&self.group, &self.cuts);
         if let Some((_, term)) = leader.filter(|(_, term)| *term > self.led_term) {
             self.led_term = term;
@@ -309,7 +321,9 @@ impl ConsensusGroup {
         event: Event,
     ) -> bool {
         let blank = self.blank;
-        if let Some(member) = self.advance_replacement(cx.now) {
+        if !self.replacing.is_empty()
+            && let Some(member) = self.advance_replacement(cx.now)
+        {
             cx.emit(Fact::Replaced { of: group_id, member });
         }
         let next = self.group.next_at();

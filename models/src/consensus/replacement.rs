@@ -62,6 +62,7 @@ impl ConsensusGroup {
     }
 
     /// Takes the next step of the current replacement, if possible. Returns the new member once it has become a voter.
+    #[inline(never)]
     pub(super) fn advance_replacement(&mut self, now: Time) -> Option<MemberId> {
         let Replacement { id, boot, step } = *self.replacing.front()?;
         if let Step::Booting(at) = step {

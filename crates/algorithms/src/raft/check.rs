@@ -135,6 +135,41 @@ impl Checks {
         }
     }
 
+    /// Checks a step that has changed a member's state.
+    fn changed(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
+        let member = hosts[id.index()].member();
+        let seen = self.members[id.index()];
+        let now_seen = Seen {
+            term: member.term(),
+            commit: member.commit(),
+            applied: member.applied(),
+            last: member.log().last_index(),
+            leads: member.role() == Role::Leader,
+            configuration: seen.configuration,
+        };
+        self.members[id.index()] = now_seen;
+        let still_leader = seen.leads && now_seen.leads && seen.term == now_seen.term;
+        for output in outputs {
+            if let Output::Write { entries, .. } = output {
+                if still_leader && now_seen.last - entries != seen.last {
+                    self.report(now, Rule::LeaderAppendOnly, || format!("{id} has changed its log"));
+                }
+                self.written(now, member, *entries);
+            }
+        }
+        if now_seen.leads && !still_leader {
+            self.elected(now, member);
+        }
+        if now_seen.commit > seen.commit {
+            self.committed(now, hosts, member, &seen);
+        }
+        let is_ordered = now_seen.applied <= now_seen.commit && now_seen.commit <= now_seen.last;
+        if seen.term > now_seen.term || seen.commit > now_seen.commit || seen.applied > now_seen.applied || !is_ordered
+        {
+            self.report(now, Rule::Order, || format!("{id} went from {seen:?} to {now_seen:?}"));
+        }
+    }
+
     /// Checks election safety and leader completeness when a member becomes leader.
     fn elected(&mut self, now: Time, member: &Member) {
         let id = member.id();
@@ -262,6 +297,7 @@ impl Checks {
 }
 
 impl Watch for Checks {
+    #[inline]
     fn before(&mut self, _now: Time, member: &Member, _input: &Input<'_>) {
         let offset = member.id().index();
         if self.members.len() <= offset {
@@ -271,37 +307,17 @@ impl Watch for Checks {
         self.members[offset].configuration = *member.log().configuration();
     }
 
+    #[inline]
     fn after(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
         let member = hosts[id.index()].member();
-        let seen = self.members[id.index()];
-        let now_seen = Seen {
-            term: member.term(),
-            commit: member.commit(),
-            applied: member.applied(),
-            last: member.log().last_index(),
-            leads: member.role() == Role::Leader,
-            configuration: seen.configuration,
-        };
-        self.members[id.index()] = now_seen;
-        let still_leader = seen.leads && now_seen.leads && seen.term == now_seen.term;
-        for output in outputs {
-            if let Output::Write { entries, .. } = output {
-                if still_leader && now_seen.last - entries != seen.last {
-                    self.report(now, Rule::LeaderAppendOnly, || format!("{id} has changed its log"));
-                }
-                self.written(now, member, *entries);
-            }
-        }
-        if now_seen.leads && !still_leader {
-            self.elected(now, member);
-        }
-        if now_seen.commit > seen.commit {
-            self.committed(now, hosts, member, &seen);
-        }
-        let is_ordered = now_seen.applied <= now_seen.commit && now_seen.commit <= now_seen.last;
-        if seen.term > now_seen.term || seen.commit > now_seen.commit || seen.applied > now_seen.applied || !is_ordered
-        {
-            self.report(now, Rule::Order, || format!("{id} went from {seen:?} to {now_seen:?}"));
+        let seen = &self.members[id.index()];
+
+        // Most steps, such as those of a heartbeat, change nothing that is checked.
+        let is_unchanged = (seen.term, seen.commit, seen.applied) == (member.term(), member.commit(), member.applied())
+            && (seen.last, seen.leads) == (member.log().last_index(), member.role() == Role::Leader)
+            && (seen.applied..=seen.last).contains(&seen.commit);
+        if !is_unchanged || outputs.iter().any(|output| matches!(output, Output::Write { .. })) {
+            self.changed(now, hosts, id, outputs);
         }
     }
 

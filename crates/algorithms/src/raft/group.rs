@@ -273,6 +273,7 @@ pub struct Group<W = ()> {
     /// The time of the first skipped heartbeat, while the group is idle.
     idle_since: Option<Time>,
     decisions: Decisions,
+    epoch: u64,
     watch: W,
 }
 
@@ -293,6 +294,7 @@ struct Network {
 
 impl Network {
     /// Samples the arrival time of a message sent now.
+    #[inline(always)]
     fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Time {
         let pair = from.index() * self.cut.len() + to.index();
         let arrival = now + self.delay.draw(&mut self.rng) + self.distances[pair];
@@ -355,6 +357,7 @@ impl<W: Watch> Group<W> {
             election_timeout: settings.raft.election_timeout.0,
             idle_since: None,
             decisions: Decisions::default(),
+            epoch: 0,
             watch,
         };
         (0..count).for_each(|index| group.start(MemberId(index as u8)));
@@ -380,6 +383,13 @@ impl<W: Watch> Group<W> {
     pub fn leader(&self) -> Option<MemberId> {
         let leads = |host: &&Host| host.is_up && host.member.role() == Role::Leader;
         self.hosts.iter().filter(leads).max_by_key(|host| host.member.term()).map(|host| host.member.id())
+    }
+
+    /// A number that rises whenever a member's role, term or leader changes, or it starts, stops or is cut off.
+    #[doc(hidden)]
+    #[inline]
+    pub fn epoch(&self) -> u64 {
+        self.epoch
     }
 
     /// Returns the observer.
@@ -426,7 +436,7 @@ impl<W: Watch> Group<W> {
     }
 
     /// Handles the next event if it is due by `end`. Otherwise advances the time to `end` and returns false.
-    #[inline]
+    #[inline(always)]
     fn handle_next(&mut self, end: Time) -> bool {
         let next = self.queue.pop_until(end);
         match next {
@@ -463,6 +473,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
+    #[inline(never)]
     fn handle(&mut self, event: Event) {
         if !self.pauses.is_empty() && self.hold(event) {
             return;
@@ -559,8 +570,14 @@ impl<W: Watch> Group<W> {
     }
 
     /// Leaves idle mode, and updates the members as if the last skipped heartbeat had been sent.
+    #[inline(always)]
     fn leave_idle(&mut self) {
-        let Some(since) = self.idle_since.take() else { return };
+        if let Some(since) = self.idle_since.take() {
+            self.catch_up_on_heartbeats(since);
+        }
+    }
+
+    fn catch_up_on_heartbeats(&mut self, since: Time) {
         let every = self.heartbeat.as_nanos();
         let last = since + SimDuration::from_nanos(self.now.since(since).as_nanos() / every * every);
         for id in Members::first(self.hosts.len()).iter() {
@@ -575,43 +592,60 @@ impl<W: Watch> Group<W> {
         if self.is_paused(id) {
             return;
         }
-        let mut next = Some(input);
-        while let Some(input) = next.take() {
-            let host = &mut self.hosts[id.index()];
-            if !host.is_up {
-                return;
-            }
-            let mut outputs = std::mem::take(&mut self.outputs);
-            self.watch.before(self.now, &host.member, &input);
-            host.member.step(host.clock.shows(self.now), input, &mut outputs);
-            if let Some(reason) = host.member.reason.take() {
-                self.record_decision(id, reason);
-            }
-            self.watch.after(self.now, &self.hosts, id, &outputs);
-            if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
-                self.hosts[id.index()].main_loop.hold(&mut outputs);
-            }
-            for output in outputs.drain(..) {
-                match output {
-                    Output::Send(to, message) => self.send(id, to, message),
-                    Output::Write { write, .. } => match self.disk(id, Disk::Write) {
-                        SimDuration::ZERO => next = Some(Input::Written(write)),
-                        delay => _ = self.queue.push(self.now + delay, Event::Written { id, write }),
-                    },
-                    Output::Sync(write) => {
-                        let is_candidate = self.hosts[id.index()].member.role() == Role::Candidate;
-                        let delay = self.disk(id, if is_candidate { Disk::SyncCandidate } else { Disk::Sync });
-                        self.queue.push(self.now + delay, Event::Synced { id, write });
-                        if self.blocks_on_sync {
-                            self.block(id, write, delay);
-                        }
-                    }
-                    Output::Wake(at) => self.wake_at(id, at),
-                    for_owner => self.for_owner.push_back((id, for_owner)),
-                }
-            }
-            self.outputs = outputs;
+        let host = &mut self.hosts[id.index()];
+        if !host.is_up {
+            return;
         }
+
+        let leadership = |member: &Member| (member.role(), member.term(), member.leader());
+        let earlier = leadership(&host.member);
+        self.watch.before(self.now, &host.member, &input);
+        host.member.step(host.clock.shows(self.now), input, &mut self.outputs);
+        if leadership(&host.member) != earlier {
+            self.epoch += 1;
+        }
+        if let Some(reason) = host.member.reason.take() {
+            self.record_decision(id, reason);
+        }
+        self.watch.after(self.now, &self.hosts, id, &self.outputs);
+
+        if !self.outputs.is_empty()
+            && let Some(write) = self.perform_outputs(id)
+        {
+            self.step(id, Input::Written(write));
+        }
+    }
+
+    /// Performs the I/O that a member has asked for. Returns its write, if that takes no time.
+    #[inline(always)]
+    fn perform_outputs(&mut self, id: MemberId) -> Option<WriteId> {
+        let mut outputs = std::mem::take(&mut self.outputs);
+        if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
+            self.hosts[id.index()].main_loop.hold(&mut outputs);
+        }
+
+        let mut written = None;
+        for output in outputs.drain(..) {
+            match output {
+                Output::Send(to, message) => self.send(id, to, message),
+                Output::Write { write, .. } => match self.disk(id, Disk::Write) {
+                    SimDuration::ZERO => written = Some(write),
+                    delay => _ = self.queue.push(self.now + delay, Event::Written { id, write }),
+                },
+                Output::Sync(write) => {
+                    let is_candidate = self.hosts[id.index()].member.role() == Role::Candidate;
+                    let delay = self.disk(id, if is_candidate { Disk::SyncCandidate } else { Disk::Sync });
+                    self.queue.push(self.now + delay, Event::Synced { id, write });
+                    if self.blocks_on_sync {
+                        self.block(id, write, delay);
+                    }
+                }
+                Output::Wake(at) => self.wake_at(id, at),
+                for_owner => self.for_owner.push_back((id, for_owner)),
+            }
+        }
+        self.outputs = outputs;
+        written
     }
 
     #[cold]
@@ -682,6 +716,7 @@ impl<W: Watch> Group<W> {
         let host = &mut self.hosts[id.index()];
         if !host.is_up {
             host.is_up = true;
+            self.epoch += 1;
             self.step(id, Input::Start);
         }
     }
@@ -696,6 +731,7 @@ impl<W: Watch> Group<W> {
             return;
         }
         host.is_up = false;
+        self.epoch += 1;
         if let Some(wake) = host.wake.take() {
             self.queue.cancel(wake);
         }
@@ -712,6 +748,7 @@ impl<W: Watch> Group<W> {
     /// Sets the members that `from` cannot reach. Messages in flight to them are lost.
     pub fn cut(&mut self, from: MemberId, to: Members) {
         self.leave_idle();
+        self.epoch += 1;
         let earlier = std::mem::replace(&mut self.network.cut[from.index()], to);
 
         if self.connections.exist() {
@@ -733,6 +770,7 @@ impl<W: Watch> Group<W> {
 
     /// Removes all network partitions.
     pub fn heal(&mut self) {
+        self.epoch += 1;
         self.network.cut.fill(Members::NONE);
     }
 

@@ -67,6 +67,8 @@ struct StoreState {
     group: ConsensusGroup,
     /// The leader and term that each member knew at the last check.
     known: Vec<(Option<MemberId>, Term)>,
+    /// The epoch of the group at that check.
+    known_epoch: u64,
     /// The last entry that each member has applied. This is persisted on its disk.
     reached: Vec<Index>,
     /// The last entry that any member has applied.
@@ -190,6 +192,7 @@ impl StoreState {
             catching_up: Members::NONE,
             settings: settings.clone(),
             known: vec![(None, 0); reached.len()],
+            known_epoch: 0,
             applied: reached.iter().copied().max().unwrap_or(0),
             reached,
             group,
@@ -455,6 +458,7 @@ impl StoreState {
     }
 
     /// Applies a member's committed entries up to `index`.
+    #[inline(never)]
     fn apply(&mut self, env: &mut Env<'_, '_>, member: MemberId, index: Index) {
         let first = self.reached[member.index()] + 1;
         self.reached[member.index()] = index.max(self.reached[member.index()]);
@@ -533,14 +537,16 @@ impl StoreState {
             }
             if let Some((leader, id)) = self.group.next_forwarded() {
                 self.relay(leader, id);
-            } else if !self.resume_operations(env) {
+            } else if self.known_epoch == self.group.epoch() || !self.resume_operations(env) {
                 return;
             }
         }
     }
 
     /// Continues the operations that wait at members that have learnt of a new leader. Returns false if none has.
+    #[cold]
     fn resume_operations(&mut self, env: &mut Env<'_, '_>) -> bool {
+        self.known_epoch = self.group.epoch();
         let mut informed = Members::NONE;
         for (id, known) in self.group.ids().zip(&mut self.known) {
             // A paused member counts as knowing no leader, so that its operations start when it resumes.
@@ -624,12 +630,15 @@ impl ComponentModel for StoreState {
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
+        if number == MEMBERS {
+            self.group.woken();
+            return self.schedule_next_step(env);
+        }
+
         let id = number / KINDS;
         let kind = number % KINDS;
         let mut transit = Transit::Arrives;
-        if number == MEMBERS {
-            self.group.woken();
-        } else if (ARRIVES..=RETURNS).contains(&kind) {
+        if (ARRIVES..=RETURNS).contains(&kind) {
             let operation = self.operations.get_mut(&id).expect("the operation is pending");
             operation.message = None;
             transit = operation.transit;

@@ -37,6 +37,7 @@ impl<W: Watch> Group<W> {
         if let Some(wake) = self.hosts[id.index()].wake.take() {
             self.queue.cancel(wake);
         }
+        self.epoch += 1;
         self.pauses.push(Pause { member: id, since: self.now, held: Vec::new() });
     }
 
@@ -45,6 +46,7 @@ impl<W: Watch> Group<W> {
     pub fn resume(&mut self, id: MemberId) {
         let Some(index) = self.pauses.iter().position(|pause| pause.member == id) else { return };
         let pause = self.pauses.remove(index);
+        self.epoch += 1;
 
         let clock = &mut self.hosts[id.index()].clock;
         clock.showed = clock.shows(pause.since);
