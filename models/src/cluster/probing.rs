@@ -73,6 +73,8 @@ pub(crate) struct Probing {
     handshake: Option<(Time, ProbeOutcome)>,
     /// The time of the latest probe, while the next ones are skipped.
     asleep_since: Option<Time>,
+    /// Whether the probe could sleep, but is repeated for the observers.
+    is_steady: bool,
 }
 
 impl Probing {
@@ -85,6 +87,7 @@ impl Probing {
             timer: None,
             handshake: None,
             asleep_since: None,
+            is_steady: false,
         };
         let mut all: Vec<Probing> =
             main.iter().map(|probe| new(MAIN, probe.kind, &probe.settings, probe.check)).collect();
@@ -145,6 +148,13 @@ impl World {
 
     /// Handles the timer of a probe.
     pub(crate) fn probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) {
+        if !self.repeat_steady_probe(cx, pod, probe) {
+            self.run_probe(cx, pod, probe);
+        }
+    }
+
+    #[inline(never)]
+    fn run_probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) {
         let container = self.cluster.pods[pod].probes[usize::from(probe)].container;
         let view = self.cluster.probed(pod, container);
         let probing = &mut self.cluster.pods[pod].probes[usize::from(probe)];
@@ -160,7 +170,7 @@ impl World {
         }
 
         let has_started = kind == ProbeKind::Startup && tick == Tick::Skip(Skip::OnHold);
-        if self.cluster.idle.is_allowed && (has_started || kind != ProbeKind::Startup && tick == Tick::Probe) {
+        if has_started || kind != ProbeKind::Startup && tick == Tick::Probe {
             self.try_to_sleep(cx, pod, probe);
         }
     }

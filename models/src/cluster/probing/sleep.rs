@@ -12,14 +12,19 @@ use sim_core::sim::Cx;
 use super::{ProbeCheck, Probing};
 use crate::cluster::Cluster;
 use crate::cluster::containers::{Container, MAIN};
-use crate::world::{Event, World};
+use crate::world::{Event, Fact, World};
 
 /// The number of successful probes that have been skipped.
 pub(crate) type SleptProbes = BTreeMap<(ReplicaSetId, ProbeKind), u64>;
 
 impl Probing {
+    /// Whether each period of a steady probe counts as a success.
+    fn is_counted(&self) -> bool {
+        self.container == MAIN && self.prober.kind() != ProbeKind::Startup
+    }
+
     fn count_successes(&self, counts: &mut SleptProbes, set: ReplicaSetId, periods: u64) {
-        if self.container == MAIN && self.prober.kind() != ProbeKind::Startup {
+        if self.is_counted() {
             *counts.entry((set, self.prober.kind())).or_default() += periods;
         }
     }
@@ -51,15 +56,33 @@ impl World {
         let prober = &probing.prober;
         let is_steady = prober.kind() == ProbeKind::Startup
             || probing.check == ProbeCheck::Listening && prober.streak() >= prober.settings().success_threshold;
-        if is_healthy
-            && is_steady
-            && container.state() == Container::Running
-            && container.listens()
-            && let Some(timer) = probing.timer.take()
-        {
+        if !is_healthy || !is_steady || container.state() != Container::Running || !container.listens() {
+            return;
+        }
+
+        if !self.cluster.idle.is_allowed {
+            probing.is_steady = self.fast_path;
+        } else if let Some(timer) = probing.timer.take() {
             cx.cancel(timer);
             probing.asleep_since = Some(cx.now);
         }
+    }
+
+    /// Reports the success of a probe that could sleep, without running it. Returns false for any other probe.
+    #[inline(always)]
+    pub(super) fn repeat_steady_probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) -> bool {
+        let record = &mut self.cluster.pods[pod];
+        let probing = &mut record.probes[usize::from(probe)];
+        probing.is_steady &= record.ready && !self.chaos.links().are_disturbed();
+        if !probing.is_steady {
+            return false;
+        }
+
+        probing.timer = Some(cx.after(probing.prober.settings().period, Event::Probe { pod, probe }));
+        if probing.is_counted() {
+            cx.emit(Fact::Probed { replica_set: record.replica_set, kind: probing.prober.kind(), ok: true });
+        }
+        true
     }
 }
 
@@ -70,6 +93,7 @@ impl Cluster {
         let Some(record) = self.pods.get_mut(pod) else { return };
 
         for (probe, probing) in (0..).zip(&mut record.probes) {
+            probing.is_steady = false;
             let Some(since) = probing.asleep_since.take() else { continue };
             let period = probing.prober.settings().period;
             let periods = cx.now.since(since).as_nanos().saturating_sub(1) / period.as_nanos();
