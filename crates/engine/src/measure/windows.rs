@@ -35,6 +35,9 @@ pub struct Windows {
     /// Maps each measured entity, such as a workload or service, to pairs of (window index, the entity's index in that
     /// window).
     by_subject: BTreeMap<Subject, Vec<(usize, usize)>>,
+    /// The arguments of [`Windows::each`] for each pair of workload and region, and for each service.
+    by_clients: Vec<Vec<(usize, usize, usize)>>,
+    by_service: Vec<Vec<(usize, usize, usize)>>,
     regions: usize,
     /// The end of the warm-up.
     start: Time,
@@ -143,6 +146,7 @@ impl Windows {
         }
         let active = vec![0; scenario.faults.len()];
         Windows { windows, by_subject, regions, start, step, active, ..Windows::default() }
+            .with_streams(scenario.workloads.len(), scenario.services.len())
     }
 
     pub(crate) fn set_fault_count(&mut self, count: usize) {
@@ -210,24 +214,35 @@ impl Windows {
     /// Calls `count` for every window and entity (run, workload, region or service) under which the requests of
     /// `stream` are counted. Its arguments are the window, the entity's index in it, and the stream's index in
     /// [`Window::slowest`].
-    #[inline]
+    #[inline(always)]
     fn each(&mut self, stream: Stream, count: impl Fn(&mut Window, usize, usize)) {
-        let (subjects, clients): (&[Subject], _) = match stream {
-            Stream::Clients { workload, region } => (
-                &[Subject::Run, Subject::Workload(workload), Subject::Region(region)],
-                Some(workload * self.regions + region),
-            ),
-            Stream::Service(service) => (&[Subject::Service(service)], None),
+        let places = match stream {
+            Stream::Clients { workload, region } => &self.by_clients[workload * self.regions + region],
+            Stream::Service(service) => &self.by_service[service],
         };
-        for &(window, position) in subjects.iter().filter_map(|subject| self.by_subject.get(subject)).flatten() {
-            let window = &mut self.windows[window];
-            let slowest = clients.map_or(position, |clients| window.subjects.len() + clients);
-            count(window, position, slowest);
+        for &(window, position, slowest) in places {
+            count(&mut self.windows[window], position, slowest);
         }
     }
 
+    /// Finds the places of every stream, so that a request needs no search.
+    fn with_streams(mut self, workloads: usize, services: usize) -> Windows {
+        let places = |subject| self.by_subject.get(&subject).into_iter().flatten().copied();
+        for clients in 0..workloads * self.regions {
+            let subjects =
+                [Subject::Run, Subject::Workload(clients / self.regions), Subject::Region(clients % self.regions)];
+            let with_slowest =
+                |(window, position): (usize, usize)| (window, position, self.windows[window].subjects.len() + clients);
+            self.by_clients.push(subjects.into_iter().flat_map(places).map(with_slowest).collect());
+        }
+        for service in (0..services).map(Subject::Service) {
+            self.by_service.push(places(service).map(|(window, position)| (window, position, position)).collect());
+        }
+        self
+    }
+
     /// Counts a request of `stream` that starts now.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn begin(&mut self, now: Time, stream: Stream) {
         self.each(stream, |window, subject, _| {
             if let Some(span) = window.overlapping(now, now) {
@@ -237,7 +252,7 @@ impl Windows {
     }
 
     /// Counts the outcome of a request of `stream`.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn end(&mut self, stream: Stream, request: Request) {
         self.each(stream, |window, subject, slowest| window.end(subject, slowest, request));
     }
@@ -332,8 +347,11 @@ impl Window {
     /// The first span that overlaps the time from `from` to `to`, both inclusive.
     #[inline]
     fn overlapping(&self, from: Time, to: Time) -> Option<Span> {
-        let span = self.spans.get(self.spans.partition_point(|span| span.to <= from))?;
-        (span.from <= to && span.from < span.to).then_some(*span)
+        let span = match &self.spans[..] {
+            [only] => only,
+            spans => spans.get(spans.partition_point(|span| span.to <= from))?,
+        };
+        (span.from <= to && from < span.to && span.from < span.to).then_some(*span)
     }
 
     fn end(&mut self, subject: usize, stream: usize, Request { began, until, outcome, limit }: Request) {
@@ -369,6 +387,7 @@ impl Window {
 
     /// Returns the request counts of the entity with index `subject` for the time batch that contains `time`, which
     /// must lie in `span`.
+    #[inline(never)]
     fn batch(&mut self, subject: usize, span: Span, time: Time) -> &mut Tally {
         let position = (span.offset + time.since(span.from)).as_nanos();
         while position / self.batch_length.as_nanos() >= BATCHES_MAX as u64 {
@@ -406,7 +425,8 @@ mod tests {
     fn windows(during: During) -> Windows {
         let windows = vec![Window::new(during, (Time::ZERO, STEP), vec![Subject::Run], 1)];
         let by_subject = BTreeMap::from([(Subject::Run, vec![(0, 0)])]);
-        Windows { windows, by_subject, step: STEP, active: vec![0], ..Windows::default() }
+        Windows { windows, by_subject, regions: 1, step: STEP, active: vec![0], ..Windows::default() }
+            .with_streams(1, 0)
     }
 
     /// Replays the fault events `facts` in a 100 s run, and returns the (start, end) seconds of each part of the window
