@@ -133,7 +133,16 @@ impl Backends {
     }
 
     /// Draws a candidate with probability proportional to its weight. Returns `None` if there are none.
+    #[inline]
     pub fn draw_weighted(&self, choice: &mut Choice<'_>) -> Option<BackendId> {
+        if self.weights_are_equal() && choice.tried.is_empty() && !self.open_ids.is_empty() {
+            return Some(self.open_ids[choice.draws.below(self.open_ids.len())]);
+        }
+        self.draw_untried(choice)
+    }
+
+    #[inline(never)]
+    fn draw_untried(&self, choice: &mut Choice<'_>) -> Option<BackendId> {
         if self.weights_are_equal() {
             return self.draw(choice, &[]);
         }

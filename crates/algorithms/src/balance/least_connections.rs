@@ -112,6 +112,11 @@ impl Balance for LeastThenSmooth {
             let weight = backends.open_ids().first().map_or(0, |id| i64::from(backends.weights[id.index()]));
             return ranks.pick(choice.tried, weight);
         }
+        let are_all_candidates = choice.tried.is_empty() && backends.open_ids().len() == backends.len();
+        if are_all_candidates && self.can_be_ranked && backends.weights_are_equal() {
+            return self.credits.pick_least_of_equals(backends);
+        }
+
         let (least, count) = least(backends, choice.tried)?;
         let mut tied = tied(backends, choice.tried, least);
         // Use smooth weighted round robin only to break a tie. A single least loaded backend does not change the

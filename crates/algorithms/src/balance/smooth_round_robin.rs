@@ -96,6 +96,25 @@ impl Credits {
         Some(id)
     }
 
+    /// [Picks](Credits::pick) among all backends with the fewest calls. Their effective weights must be equal.
+    pub(crate) fn pick_least_of_equals(&mut self, backends: &Backends) -> Option<BackendId> {
+        let least = backends.connections.iter().copied().min()?;
+        let weight = i64::from(backends.weights[0]);
+
+        let (mut best, mut most, mut total) = (0, i64::MIN, 0);
+        for (index, (current, calls)) in self.current.iter_mut().zip(&backends.connections).enumerate() {
+            if *calls == least {
+                *current += weight;
+                total += weight;
+                if *current > most {
+                    (best, most) = (index, *current);
+                }
+            }
+        }
+        self.current[best] -= total;
+        Some(BackendId(best as u32))
+    }
+
     pub(crate) fn settled(&mut self, id: BackendId, settled: &Settled, backends: &Backends) {
         if let Some(health) = &self.health
             && health.max_fails > 0
