@@ -50,6 +50,8 @@ pub(crate) const IN_FLIGHT_MAX: usize = 2_000_000;
 /// An item on the agenda: work that is done within the current event.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Due {
+    /// Sends a call that a task has just begun.
+    Call(CallId),
     /// Passes a call through its stack of policies, starting at the policy with the given index.
     Admit(CallId, u8),
     /// The policy with the given index releases a call that it held. The call ends if an outcome is given, and
@@ -272,7 +274,7 @@ impl World {
         for _ in 0..IN_FLIGHT_MAX {
             let Some(due) = self.agenda.pop_front().filter(|_| !cx.is_halted()) else { return };
             match due {
-                Due::Admit(call, layer) => self.admit(cx, call, layer),
+                Due::Call(call) => self.call_fast_path(cx, call),
                 Due::Joined(task, step, site, answer) => self.joined(cx, task, step, site, answer),
                 _ => self.process_agenda_item(cx, due),
             }
@@ -286,6 +288,7 @@ impl World {
     fn process_agenda_item(&mut self, cx: &mut Cx<'_, World>, due: Due) {
         match due {
             Due::Admit(call, layer) => self.admit(cx, call, layer),
+            Due::Call(call) => self.call_fast_path(cx, call),
             Due::Free(call, layer, refused) => self.free(cx, call, layer, refused),
             Due::BreakerChanged(policy, turn) => self.breaker_changed(cx, policy, turn),
             Due::Run(task) => self.continue_task(cx, task),

@@ -311,7 +311,14 @@ impl<J: Copy> Cgroup<J> {
         self.rate = rate;
         let Some(first) = self.threads.peek() else { return self.due = Time::MAX };
         let work = first.end.saturating_sub(self.clock);
-        let mut next = if rate == self.full_rate() { duration_of(work) } else { self.slowed_duration_of(work) };
+        let next = if rate == self.full_rate() { duration_of(work) } else { self.slowed_duration_of(work) };
+        self.set_due(next);
+    }
+
+    /// Sets the time of the next event, if the first job ends after `next` at the current rate.
+    #[inline(always)]
+    fn set_due(&mut self, mut next: SimDuration) {
+        let rate = self.rate;
         if let Some(quota) = &self.quota
             && self.max_rate > 0
         {
@@ -322,6 +329,40 @@ impl<J: Copy> Cgroup<J> {
             }
         }
         self.due = self.updated + next;
+    }
+
+    /// Starts the only thread of an idle group on a whole core. Returns false if the group cannot use one.
+    #[inline(always)]
+    pub(super) fn start_alone(&mut self, now: Time, job: J, work: SimDuration) -> bool {
+        if !self.is_idle() || self.max_rate < CORE || self.is_throttled || self.counters.used >= self.used_max {
+            return false;
+        }
+
+        // Only differences between values of the clock matter.
+        (self.updated, self.clock) = (now, 0);
+        self.push(job, work);
+        if self.quota.as_ref().is_some_and(|quota| now >= quota.period_end) {
+            self.enforce_quota();
+        }
+        (self.demand, self.rate, self.is_runnable) = (CORE, CORE, true);
+        self.set_due(work);
+        true
+    }
+
+    /// Ends the group's only job, if it has finished on a whole core.
+    #[inline(always)]
+    pub(super) fn finish_alone(&mut self, now: Time) -> Option<J> {
+        let &[Thread { end, job, .. }] = self.threads.as_slice() else { return None };
+        let nanos = u128::from(now.since(self.updated).as_nanos());
+        if self.rate != CORE || !self.waiting.is_empty() || end > self.clock + (nanos << FRACTION_BITS) {
+            return None;
+        }
+
+        self.threads.clear();
+        self.counters.used += nanos * u128::from(CORE);
+        (self.demand, self.rate, self.is_runnable) = (0, 0, false);
+        (self.updated, self.due) = (now, Time::MAX);
+        Some(job)
     }
 
     #[inline(never)]

@@ -25,6 +25,7 @@ pub use settings::{CpuSettings, ProcessWarmUp};
 use sim_core::sim::Cx;
 use sim_core::{Cores, EventHandle, SimDuration, Time};
 pub use usage::CpuUsage;
+pub(crate) use usage::float;
 
 use self::cgroup::{CORE, Cgroup, Counters, Quota};
 use self::scheduler::{Scheduler, Slot};
@@ -128,8 +129,10 @@ impl Host {
             }
             cx.cancel(event);
         }
-        self.timer =
-            next.map(|(due, slot)| (cx.after(due.since(cx.now), member(&self.members, slot).timer), (due, slot)));
+        self.timer = None;
+        if let Some((due, slot)) = next {
+            self.timer = Some((cx.at(due.max(cx.now), member(&self.members, slot).timer), (due, slot)));
+        }
     }
 }
 
@@ -218,6 +221,30 @@ impl Cpus {
         if let (true, Job::Task(task)) = (is_delayed, job) {
             self.delayed.push((task, now + work));
         }
+    }
+
+    /// The fast path of [`Cpus::start`] and [`Cpus::reschedule`], after which the group uses one core instead of none.
+    /// Returns false if it does not apply.
+    #[inline(always)]
+    pub(crate) fn start_alone(&mut self, cx: &mut Cx<'_, World>, id: CgroupId, job: Job, work: SimDuration) -> bool {
+        let host = &mut self.hosts[id.host as usize];
+        let has_started = host.scheduler.start_alone(cx.now, id.slot, job, work);
+        if has_started {
+            host.set_timer(cx, host.scheduler.next());
+        }
+        has_started
+    }
+
+    /// The fast path of [`Cpus::finish`] and [`Cpus::reschedule`], after which the group uses no core instead of one.
+    #[inline(always)]
+    pub(crate) fn finish_alone(&mut self, cx: &mut Cx<'_, World>, id: CgroupId) -> Option<Job> {
+        let host = &mut self.hosts[id.host as usize];
+        host.timer.filter(|(_, (_, slot))| *slot == id.slot)?;
+        let job = host.scheduler.finish_alone(cx.now, id.slot)?;
+
+        host.timer = None;
+        host.set_timer(cx, host.scheduler.next());
+        Some(job)
     }
 
     /// Ends all threads of a group. Returns whether it had any; if so, call [`Cpus::reschedule`].

@@ -4,9 +4,9 @@
 //! proportion to their weights, and what one leaves unused goes to the others. While the node has cores to spare, a
 //! change in one group therefore needs no update of the others.
 
-use sim_core::{Time, prefetch};
+use sim_core::{SimDuration, Time, prefetch};
 
-use super::cgroup::Cgroup;
+use super::cgroup::{CORE, Cgroup};
 
 /// The index of a cgroup on its node.
 pub(super) type Slot = u32;
@@ -92,6 +92,41 @@ impl<J: Copy> Scheduler<J> {
             Some((_, first)) if first != slot => {}
             _ => self.find_next(),
         }
+    }
+
+    /// Starts a job in an idle group, if it gets a whole core. That needs no [`Scheduler::plan`].
+    #[inline(always)]
+    pub(super) fn start_alone(&mut self, now: Time, slot: Slot, job: J, work: SimDuration) -> bool {
+        let group = &mut self.groups[slot as usize];
+        if self.demand + CORE > self.capacity || !group.start_alone(now, job, work) {
+            return false;
+        }
+
+        self.demand += CORE;
+        self.runnable.push(slot);
+        if self.next.is_none_or(|(due, _)| group.due < due) {
+            self.next = Some((group.due, slot));
+        }
+        true
+    }
+
+    /// Ends the only job of the group that is due, if that changes no other group. It needs no [`Scheduler::plan`].
+    #[inline(always)]
+    pub(super) fn finish_alone(&mut self, now: Time, slot: Slot) -> Option<J> {
+        if self.demand > self.capacity {
+            return None;
+        }
+        let job = self.groups[slot as usize].finish_alone(now)?;
+
+        self.demand -= CORE;
+        if self.runnable.len() == 1 {
+            self.runnable.clear();
+            self.next = None;
+        } else {
+            self.runnable.retain(|other| *other != slot);
+            self.find_next();
+        }
+        Some(job)
     }
 
     /// Returns the time and cgroup of the node's next event. At that time, call `change` and then `plan` for the

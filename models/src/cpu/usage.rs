@@ -30,7 +30,7 @@ pub struct CpuUsage {
 impl CpuUsage {
     /// Computes the CPU usage between two snapshots of a cgroup's counters.
     pub(super) fn between(earlier: &Counters, later: &Counters) -> CpuUsage {
-        let seconds = |time: u128| time as f64 / (CORE as f64 * 1e9);
+        let seconds = |time: u128| float(time) / (CORE as f64 * 1e9);
         CpuUsage {
             periods: later.periods - earlier.periods,
             throttled_periods: later.throttled_periods - earlier.throttled_periods,
@@ -76,4 +76,15 @@ impl History {
         let all = (0..).map(ServiceId).zip(self.open.drain(..)).filter(|(_, usage)| *usage != CpuUsage::default());
         self.samples.extend(all.map(|(service, usage)| (now, service, usage)));
     }
+}
+
+/// Converts a CPU time. It almost always fits in 63 bits, which the processor converts in one instruction.
+#[inline]
+pub(crate) fn float(time: u128) -> f64 {
+    #[cold]
+    #[inline(never)]
+    fn of_large(time: u128) -> f64 {
+        time as f64
+    }
+    i64::try_from(time).map_or_else(|_| of_large(time), |time| time as f64)
 }

@@ -764,7 +764,9 @@ impl CallSite {
 /// Cancels the timers of a call that has succeeded, and whose policies all have a [`FastPathHint`].
 #[inline(always)]
 pub(super) fn stop_timers(cx: &mut Cx<'_, World>, layers: &mut [Layer]) {
-    layers.iter_mut().for_each(|layer| stop_timer(cx, layer));
+    for layer in layers {
+        stop_timer(cx, layer);
+    }
 }
 
 impl Requests {

@@ -101,7 +101,7 @@ impl Servers {
     }
 
     /// Starts a thread in a cgroup. The caller must then collect the tasks that this slows down, with `pop_delayed`.
-    #[inline(always)]
+    #[inline(never)]
     pub(crate) fn start_job(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId, job: Job, work: SimDuration) {
         self.cpus.start(cx.now, cgroup, job, work);
         self.reschedule(cx, cgroup);
@@ -118,9 +118,36 @@ impl Servers {
         self.reschedule_and_wake(cx, cgroup);
     }
 
+    /// The fast path of [`Servers::start_job`], for a replica that is idle. Returns false if it does not apply.
+    #[inline(always)]
+    pub(crate) fn start_job_alone(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: ReplicaId,
+        job: Job,
+        work: SimDuration,
+    ) -> bool {
+        let replica = &mut self.replicas[id];
+        let Some(cgroup) = replica.cgroup else { return false };
+        let has_started = self.cpus.start_alone(cx, cgroup, job, work);
+        if has_started {
+            replica.set_usage(cx.now, &mut self.services[replica.service].levels.working, (1, 0));
+        }
+        has_started
+    }
+
+    /// The fast path of [`Servers::finish_job`], for a replica that becomes idle.
+    #[inline(always)]
+    pub(crate) fn finish_job_alone(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
+        let replica = &mut self.replicas[id];
+        let job = self.cpus.finish_alone(cx, replica.cgroup?)?;
+        replica.set_usage(cx.now, &mut self.services[replica.service].levels.working, (0, 0));
+        Some(job)
+    }
+
     /// Handles the CPU timer of a replica's node, and returns the replica's job that has finished, if any. The caller
     /// must then collect the slowed tasks with `pop_delayed`.
-    #[inline(always)]
+    #[inline(never)]
     pub(crate) fn finish_job(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
         let cgroup = self.replicas[id].cgroup.expect("only a control group with threads sets a CPU timer");
         let (due, job) = self.cpus.finish(cx.now, cgroup);

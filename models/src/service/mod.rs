@@ -454,7 +454,7 @@ impl Replica {
     /// Returns the replica's mean CPU utilisation since the previous call, as a fraction of its cores or its CPU limit,
     /// whichever is lower.
     pub(crate) fn scrape_cpu(&mut self, cpu_time: u128, every: SimDuration, limit: Option<Cores>) -> f64 {
-        let used = (cpu_time - self.scraped) as f64 / every.as_nanos() as f64;
+        let used = crate::cpu::float(cpu_time - self.scraped) / every.as_nanos() as f64;
         self.scraped = cpu_time;
         self.cores_used = used;
         let usable = self.cores().map(f64::from).into_iter().chain(limit.map(|limit| limit.as_milli() as f64 / 1e3));

@@ -232,7 +232,7 @@ impl<T> Lists<T> {
     }
 
     /// Clears the list and returns it to the pool.
-    #[inline]
+    #[inline(always)]
     pub fn remove(&mut self, id: Option<ListId>) {
         if let Some(id) = id {
             self.lists[id.index()].clear();

@@ -48,7 +48,7 @@ impl World {
     #[inline(always)]
     fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
         let call = self.begin_call(cx, id, site, number);
-        self.agenda.push_back(Due::Admit(call, 0));
+        self.agenda.push_back(Due::Call(call));
     }
 
     #[inline(never)]

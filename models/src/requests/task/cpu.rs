@@ -42,7 +42,10 @@ impl World {
     /// Gives a task's CPU work to the scheduler of its node.
     #[inline(never)]
     pub(super) fn start_thread(&mut self, cx: &mut Cx<'_, World>, id: TaskId, cgroup: CgroupId, work: SimDuration) {
-        self.servers.start_job(cx, cgroup, Job::Task(id), work);
+        let replica = self.requests.tasks[id].replica;
+        if !(self.fast_path && self.servers.start_job_alone(cx, replica, Job::Task(id), work)) {
+            self.servers.start_job(cx, cgroup, Job::Task(id), work);
+        }
         self.note_delayed_threads();
     }
 
@@ -57,15 +60,13 @@ impl World {
     /// that it belongs to.
     #[inline(never)]
     pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) {
-        let job = self.servers.finish_job(cx, replica_id);
+        let alone = if self.fast_path { self.servers.finish_job_alone(cx, replica_id) } else { None };
+        let job = alone.or_else(|| self.servers.finish_job(cx, replica_id));
         self.note_delayed_threads();
         match job {
             Some(Job::Task(id)) => {
-                self.requests.note_running(cx.now, id);
-                if !(self.fast_path && self.finish_fast_path(cx, id, false)) {
-                    self.requests.tasks[id].at += 1;
-                    self.run(cx, id);
-                }
+                self.requests.tasks[id].at += 1;
+                self.run(cx, id);
             }
             Some(Job::Startup { is_last: true }) => {
                 // Start listening only if the container is still running, and is not being stopped.

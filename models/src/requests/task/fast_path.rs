@@ -14,7 +14,7 @@ use sim_core::sim::Cx;
 use super::TaskRecord;
 use crate::cpu::CgroupId;
 use crate::requests::call::{Blame, CallRecord, Origin, stop_timers};
-use crate::requests::plan::{Op, Position};
+use crate::requests::plan::{CallSite, Op, Position};
 use crate::service::{Replica, Service};
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 
@@ -71,18 +71,13 @@ impl World {
         workload: WorkloadId,
         record: &CallRecord,
     ) -> bool {
-        let World { requests, servers, chaos, .. } = self;
-        requests.make_room_for_call(cx);
-        let site = &requests.plan.sites[record.site];
-        let service = &mut servers[site.service];
-        if !site.allows_fast_path
-            || chaos.links().are_disturbed()
-            || service.is_routed()
-            || service.settings.proxy.is_some()
-        {
+        self.requests.make_room_for_call(cx);
+        let site = &self.requests.plan.sites[record.site];
+        if !self.is_plain(site) {
             return false;
         }
-        let (id, call) = requests.calls.insert_and_get(|| *record);
+
+        let id = self.requests.calls.insert_with(|| *record);
         let client = Some((workload, record.from.region));
         let number = record.seed.number();
         cx.emit(Fact::Called {
@@ -93,20 +88,54 @@ impl World {
             parent: None,
             number,
         });
+        self.send_first_attempt(cx, id);
+        true
+    }
+
+    /// Sends the first attempt of a task's call, if all its policies have a hint. Otherwise [admits](World::admit) it.
+    #[inline(never)]
+    pub(crate) fn call_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+        let Some(call) = self.requests.calls.get(id) else { return };
+        let site = &self.requests.plan.sites[call.site];
+        let is_plain = self.is_plain(site) && !site.has_egress && self.requests.borrowed_connection(id).is_none();
+        if is_plain && self.fast_path {
+            self.send_first_attempt(cx, id);
+        } else {
+            self.admit(cx, id, 0);
+        }
+    }
+
+    /// Whether the calls of a site need nothing but timers and a balancer.
+    #[inline(always)]
+    fn is_plain(&self, site: &CallSite) -> bool {
+        let service = &self.servers[site.service];
+        site.allows_fast_path
+            && !self.chaos.links().are_disturbed()
+            && !service.is_routed()
+            && service.settings.proxy.is_none()
+    }
+
+    #[inline(always)]
+    fn send_first_attempt(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+        let World { requests, servers, .. } = self;
+        let call = &mut requests.calls[id];
+        let site = &requests.plan.sites[call.site];
+        let service = &mut servers[site.service];
         call.open = site.pass_by_hints(cx, id, &mut requests.layers[id.index() * requests.depth..]);
+
         service.attempts += 1;
         let upstream = &mut service.upstreams[0];
-        let mut choice = Choice::new(call.key, call.from.region, &[], &mut call.rng).for_request(call.request);
+        let choice = Choice::new(call.key, call.from.region, &[], &mut call.rng).for_request(call.request);
+        let mut choice = choice.in_zone(call.from.zone).repeatable(true);
         let Some(picked) = upstream.pool.pick(cx.now, &mut choice) else {
             service.unserved += 1;
-            self.settle(cx, id, Outcome::NoBackend);
-            return true;
+            return self.settle(cx, id, Outcome::NoBackend);
         };
+
         (call.picked, call.attempts, call.in_flight) = (Some(picked), 1, true);
         cx.emit(Fact::Sent { service: site.service, call: id });
         let replica = upstream.replicas[picked.backend.index()];
         self.dispatch(cx, id, replica);
-        true
     }
 
     /// Sends an attempt to a replica in the same region, if the latency is constant. Returns false if it needs the
@@ -158,13 +187,13 @@ impl World {
         }
     }
 
-    /// Sends the response of a task whose CPU work is done, if that was its last step. `own_core` is true if the work
-    /// ran on the worker's dedicated core, outside any cgroup. Returns false if the task needs the general path.
+    /// Sends the response of a task that is at its end, or with `own_core`, of one whose work on its worker's dedicated
+    /// core is done, if that was its last step. Returns false if the task needs the general path.
     #[inline(always)]
     pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId, own_core: bool) -> bool {
         let World { requests, servers, transits, chaos, .. } = self;
         let &TaskRecord { call, attempt, replica: replica_id, route, at, quality, .. } = &requests.tasks[id];
-        if !matches!(requests.plan.ops[at as usize + 1], Op::End) || quality != Outcome::Ok {
+        if own_core && !matches!(requests.plan.ops[at as usize + 1], Op::End) || quality != Outcome::Ok {
             return false;
         }
         let (replica, service) = servers.with_service(replica_id);

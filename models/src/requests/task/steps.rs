@@ -129,6 +129,13 @@ impl World {
     /// or a fault.
     #[inline(never)]
     fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+        if !(self.fast_path && self.requests.meter.is_none() && self.finish_fast_path(cx, id, false)) {
+            self.respond_general(cx, id);
+        }
+    }
+
+    #[inline(never)]
+    fn respond_general(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let replica = &mut self.servers[task.replica];
         // Exempt probes from scripted failures, so that they do not consume entries of the replica's failure script.
