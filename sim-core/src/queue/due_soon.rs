@@ -58,23 +58,23 @@ impl Near {
         self.sorted.pop();
     }
 
-    /// Whether the sorted vector is short enough for [`Near::insert`] to be fast for any key.
+    /// Whether the sorted vector is short enough for [`Near::insert`] to be fast for any key, and need not grow.
     #[inline(always)]
     pub(super) fn is_short(&self) -> bool {
-        self.sorted.len() < MOVES_MAX
+        self.sorted.len() < MOVES_MAX && self.sorted.len() < self.sorted.capacity()
     }
 
     /// Inserts a key into the sorted vector, regardless of how many keys must shift.
     #[inline(always)]
     pub(super) fn insert(&mut self, key: u128) {
         self.sorted.push(key);
-        let keys = self.sorted.as_mut_slice();
-        let mut at = keys.len() - 1;
-        while at > 0 && keys[at - 1] < key {
-            keys[at] = keys[at - 1];
-            at -= 1;
+        let mut keys = self.sorted.as_mut_slice();
+        while let [.., other, own] = keys
+            && *other < key
+        {
+            (*own, *other) = (*other, key);
+            keys.split_off_last_mut();
         }
-        keys[at] = key;
     }
 
     /// Adds a key in logarithmic time.

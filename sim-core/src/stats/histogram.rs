@@ -85,8 +85,9 @@ impl Histogram {
             return;
         }
         self.cover(other.first, other.first + other.counts.len() - 1);
-        let from = other.first - self.first;
-        for (count, add) in self.counts[from..].iter_mut().zip(&other.counts) {
+        let (low, high) = (index_of(other.min), index_of(other.max));
+        let used = &other.counts[low - other.first..=high - other.first];
+        for (count, add) in self.counts[low - self.first..].iter_mut().zip(used) {
             *count += add;
         }
         self.min = if self.count == 0 { other.min } else { self.min.min(other.min) };
@@ -186,7 +187,7 @@ impl Histogram {
 
     /// The values at the given ascending `ranks`, which are clamped to between 1 and the count.
     fn ranked<const N: usize>(&self, ranks: [u64; N]) -> [u64; N] {
-        let mut slot = 0;
+        let mut slot = index_of(self.min) - self.first;
         // The number of values in the buckets before `slot`.
         let mut before = 0;
         ranks.map(|rank| {

@@ -653,10 +653,12 @@ impl Measure {
         for (meter, cells) in self.workloads.iter_mut().zip(self.cells.chunks(regions)) {
             meter.close_step(step, &Tally::sum(&mut cells.iter()));
         }
-        for (index, meter) in self.regions.iter_mut().enumerate() {
-            meter.close_step(step, &Tally::sum(&mut self.cells.iter().skip(index).step_by(regions)));
+        let of_region = |index| Tally::sum(&mut self.cells.iter().skip(index).step_by(regions));
+        let by_region = Vec::from_iter((0..regions).map(of_region));
+        for (meter, tally) in self.regions.iter_mut().zip(&by_region) {
+            meter.close_step(step, tally);
         }
-        self.run.close_step(step, &Tally::sum(&mut self.cells.iter()));
+        self.run.close_step(step, &Tally::sum(&mut by_region.iter().map(Cow::as_ref)));
         for service in &mut self.services {
             service.calls.close_step(step, &service.now);
         }
