@@ -119,6 +119,23 @@ fn capacity_reports_a_saturated_dependency_as_first_bottleneck_and_its_caller_as
 }
 
 #[test]
+fn shortcuts_keep_the_interval_and_find_both_bottlenecks_with_few_runs() {
+    let scratch = Scratch::new("capacity-few-runs", "s.ron", &CHAIN.replace(r#"Work("20ms")"#, r#"Work("2ms")"#));
+    let (_, short) = capacity(&scratch, "");
+    let (_, full) = capacity(&scratch, "--no-shortcuts");
+
+    for key in ["max_rate", "max_rate_low", "max_rate_high", "replications", "recommended", "bottleneck"] {
+        assert_eq!(short[key], full[key], "{key}");
+    }
+
+    let next = &short["bottlenecks"][1];
+    assert!(next["name"] == "db" && (180.0..205.0).contains(&number(&next["rate"])), "{next}");
+
+    let later_runs = |answer: &Value| number(&answer["runs"]) - number(&answer["limit_runs"]);
+    assert!(later_runs(&short) <= 0.65 * later_runs(&full), "{short}");
+}
+
+#[test]
 fn capacity_reports_a_small_pool_as_the_bottleneck_and_recommends_a_larger_pool() {
     let text = CHAIN
         .replace(r#"Call(to: "db")"#, r#"Use(of: "pool", steps: [Call(to: "db")])"#)

@@ -7,6 +7,7 @@
 use gameday_spec::layout::{Caller, each_call};
 use gameday_spec::schema::{Scenario, split_reference};
 use models::spec::CallPolicy;
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 
 use crate::load_limit_search::Limit;
 use crate::results::Bottleneck;
@@ -20,7 +21,7 @@ const OVERLOAD: f64 = 1.25;
 pub(crate) const RELIEF: f64 = 4.0;
 /// The loads, as multiples of the maximum sustainable load, at which each suspected bottleneck is tested with extra
 /// capacity. A suspect is eliminated if the checks still fail.
-const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
+pub(crate) const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 /// A resource counts as saturated at this utilisation, in percent, because its queue can then keep growing.
 pub(crate) const SATURATED: f64 = 98.0;
 const SUSPECTS_MAX: usize = 4;
@@ -56,7 +57,10 @@ pub(crate) fn find(
             suspects.push(name);
         }
     }
-    let mut candidates: Vec<&str> = suspects.iter().copied().filter(|name| knobs.has(name)).collect();
+
+    // A part that is relieved already would get no more capacity, so its trial would only find the limit again.
+    let can_grow = |name: &&str| knobs.has(name) && !relieved.iter().any(|part| part == name);
+    let mut candidates: Vec<&str> = suspects.iter().copied().filter(can_grow).collect();
     let point =
         |round: f64, name: &str| Point::new(round * factor, &knobs.relieve(&[relieved, &[name.to_owned()]].concat()));
     // If the root cause also has the busiest CPU, it waits for nothing else. A certain pass with more of it settles that.
@@ -69,9 +73,9 @@ pub(crate) fn find(
     let relief = evident.map(|name| system.test(&point(ROUNDS[0], name), 1)).transpose()?;
     let mut is_confirmed = relief.is_some_and(|own| own.trial.passes() && own.trial.is_certain());
     for round in if is_confirmed { &[][..] } else { &ROUNDS } {
-        let points = Vec::from_iter(candidates.iter().map(|name| point(*round, name)));
-        let outcomes = system.test_all(&points, 2 * INITIAL_REPLICATIONS)?;
-        let passing = candidates.iter().zip(&outcomes).filter(|(_, outcome)| outcome.trial.passes());
+        let screen = |name: &&str| system.screen(&point(*round, name), 2 * INITIAL_REPLICATIONS);
+        let passes: Vec<bool> = candidates.par_iter().map(screen).collect::<Result<_, Halt>>()?;
+        let passing = candidates.iter().zip(passes).filter(|(_, passes)| *passes);
         let passing: Vec<&str> = passing.map(|(name, _)| *name).collect();
         if passing.is_empty() {
             break;

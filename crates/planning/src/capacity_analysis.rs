@@ -16,7 +16,9 @@ use crate::sizing::size_settings::Knobs;
 use crate::system_under_test::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::variant_results::Trial;
 use crate::variant_runner::{Assumed, Error, Halt, Runner, Shared, TrialRunner};
-use crate::{bottleneck, guess_sensitivity, guessed_values, load_limit_range, overload_recovery, sizing};
+use crate::{
+    bottleneck, guess_sensitivity, guessed_values, load_limit_range, next_load_limit, overload_recovery, sizing,
+};
 
 /// The loads at which the load curve is sampled, as multiples of the maximum sustainable load.
 const CURVE: [f64; 11] = [0.1, 0.25, 0.4, 0.55, 0.7, 0.8, 0.9, 1.0, 1.1, 1.25, 1.5];
@@ -30,12 +32,6 @@ const DECISIVE: f64 = 0.1;
 const PHYSICAL_MARGIN: f64 = 0.95;
 /// If the recommended load fails, it is multiplied by this factor, at most this many times.
 const BACK_OFF: (f64, u32) = (0.9, 5);
-/// The search for the next bottleneck first raises the load by this factor.
-const NEXT_LIMIT_STRIDE: f64 = 1.3;
-/// It interpolates between two loads that differ by about this factor. Its few replications cannot resolve less.
-const NEXT_LIMIT_STEP: f64 = 1.06;
-/// Each of its loads needs no more replications once it has this many requests.
-const NEXT_LIMIT_REQUESTS: f64 = 200_000.0;
 
 impl Question {
     /// Runs the capacity analysis. If the runner is stopped early, returns the results found so far.
@@ -329,23 +325,15 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // Search for the next bottleneck on a clone of the system. The search may add to the system's list of pod, node
-        // or zone losses to simulate, and the original list must not change.
-        let system = self.system.clone();
-        let grid = self.grid.coarser(if system.runner.takes_shortcuts() {
-            self.grid.index(NEXT_LIMIT_STEP).max(1)
-        } else {
-            1
-        });
-        let search = Search { system: &system, grid: &grid, set: &self.knobs.relieve(&relieved) };
         if !self.knobs.has(&relieved[0]) {
             return Ok(());
         }
-        let (from, stride) = search.likely_start(limit.factor(), grid.index(NEXT_LIMIT_STRIDE).max(1))?;
-        let requests = from * self.today.metric("run", "", "requests").unwrap_or(0.0);
-        let replications = ((NEXT_LIMIT_REQUESTS / requests).ceil() as u32).clamp(1, 2 * INITIAL_REPLICATIONS);
 
-        if let Found::Limit(next) = search.roughly(from, stride, replications)?
+        // Search for the next bottleneck on a clone of the system. The search may add to the system's list of pod, node
+        // or zone losses to simulate, and the original list must not change.
+        let system = self.system.clone();
+        let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
+        if let Found::Limit(next) = next_load_limit::find(&search, limit, &relieved[0], &self.today)?
             // More replicas can lower the limit, for example if each one then gets too few requests to notice a fault.
             && next.factor() >= (1.0 - DECISIVE) * limit.factor()
         {

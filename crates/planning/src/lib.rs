@@ -34,6 +34,7 @@ mod guessed_values;
 mod load_limit_range;
 mod load_limit_search;
 mod load_scaling;
+mod next_load_limit;
 mod overload_recovery;
 mod released;
 mod results;

@@ -145,36 +145,51 @@ impl Search<'_> {
         Point::new(self.grid.factor(index), self.set)
     }
 
-    /// Where to search for the limit, given a passing trial at `factor` times the current load: the multiple of that load
-    /// that the utilisation law suggests, and a first stride. Without shortcuts, they are `factor` and `stride`.
-    pub(crate) fn likely_start(&self, factor: f64, stride: i32) -> Result<(f64, i32), Halt> {
+    /// Where to search for the limit: the multiple of the current load that the utilisation law suggests, and a first
+    /// stride.
+    fn likely_start(&self) -> Result<(f64, i32), Halt> {
+        let from_today = (1.0, self.grid.index(STRIDE_MAX));
         if !self.system.runner.takes_shortcuts() {
-            return Ok((factor, stride));
+            return Ok(from_today);
         }
-        let trial = self.system.test(&Point::new(factor, self.set), 1)?.trial;
+
+        let trial = self.system.test(&self.point(0), 1)?.trial;
         let is_fixed = |name: &str| !self.system.scenario().is_scaled(&self.system.scenario().services[name]);
         Ok(match trial.busiest().first() {
             Some((name, percent))
                 if trial.passes() && is_fixed(name) && LIKELY_UTILISATION / percent <= LIKELY_FACTOR_MAX =>
             {
-                (factor * (LIKELY_UTILISATION / percent).max(1.0), self.grid.index(LIKELY_STRIDE).max(1))
+                ((LIKELY_UTILISATION / percent).max(1.0), self.grid.index(LIKELY_STRIDE).max(1))
             }
-            _ => (factor, stride),
+            _ => from_today,
         })
     }
 
     /// Finds the highest passing load with a fixed number of replications. The search starts at `from` times the
     /// current load.
-    pub(crate) fn roughly(&self, from: f64, mut stride: i32, replications: u32) -> Result<Found, Halt> {
-        let test = |index| self.system.test(&self.point(index), replications);
-        let mut start = self.grid.index(from);
-        // With fewer replications, the search gets close enough for the others to confirm its last step.
-        if stride > 1 && replications > INITIAL_REPLICATIONS && self.system.runner.takes_shortcuts() {
-            let passes = &mut |index| Ok(self.system.test(&self.point(index), INITIAL_REPLICATIONS)?.trial.passes());
-            if let Located::UpTo(index) = self.grid.locate((start, stride), passes)? {
-                (start, stride) = (index, 1);
-            }
+    pub(crate) fn roughly(&self, from: f64, stride: i32, replications: u32) -> Result<Found, Halt> {
+        self.bracket(self.approach(from, stride, replications)?, replications)
+    }
+
+    /// Gets close to the limit with few replications, so that all `replications` are needed only for the last step.
+    /// Returns the index and the stride with which to go on.
+    fn approach(&self, from: f64, stride: i32, replications: u32) -> Result<(i32, i32), Halt> {
+        let start = (self.grid.index(from), stride);
+        if !self.system.runner.takes_shortcuts() {
+            return Ok(start);
         }
+
+        let passes = &mut |index| self.system.screen(&self.point(index), replications.min(INITIAL_REPLICATIONS));
+        Ok(match self.grid.locate(start, passes)? {
+            Located::None => start,
+            Located::UpTo(index) => (index, 1),
+            Located::All => (*self.grid.range.end(), stride),
+        })
+    }
+
+    /// Searches from the index `start` for a passing load whose neighbour fails, each with all `replications`.
+    fn bracket(&self, (mut start, stride): (i32, i32), replications: u32) -> Result<Found, Halt> {
+        let test = |index| self.system.test(&self.point(index), replications);
         loop {
             start = match self.grid.locate((start, stride), &mut |index| Ok(test(index)?.trial.passes()))? {
                 Located::None => return Ok(Found::Fails(test(*self.grid.range.start())?)),
@@ -198,14 +213,16 @@ impl Search<'_> {
     /// search is interrupted.
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
-        let (mut from, mut stride) = self.likely_start(1.0, self.grid.index(STRIDE_MAX))?;
         let mut replications = fixed.unwrap_or(INITIAL_REPLICATIONS);
+        let (from, stride) = self.likely_start()?;
+        let (mut start, mut stride) = self.approach(from, stride, replications)?;
+
         loop {
-            let found = best.insert(self.roughly(from, stride, replications)?);
+            let found = best.insert(self.bracket((start, stride), replications)?);
             let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
             let most = self.system.replications_max(&last.trial);
             let is_certain = last.trial.is_certain();
-            from = last.factor;
+            start = self.grid.index(last.factor);
             if let Found::Limit(limit) = found {
                 // Choose how many grid steps to search for each end of the confidence interval. Skip the search (-1) if
                 // only the initial two replications have run, because they can agree by chance.
@@ -216,9 +233,9 @@ impl Search<'_> {
                 } else {
                     -1
                 };
-                limit.low = self.certain(self.grid.index(from), -1, steps, replications)?;
+                limit.low = self.certain(start, -1, steps, replications)?;
                 if limit.low.is_some() || replications >= most {
-                    limit.high = self.certain(self.grid.index(from) + 1, 1, steps, replications)?;
+                    limit.high = self.certain(start + 1, 1, steps, replications)?;
                 }
                 if limit.high.is_some() {
                     return Ok(());

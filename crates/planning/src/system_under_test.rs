@@ -136,6 +136,14 @@ impl<'a> System<'a> {
         if self.runner.takes_shortcuts() { 1 } else { full }
     }
 
+    /// Whether `point` passes, for a trial that only steers a search. It gets its `full` replications only if the first
+    /// leaves that uncertain.
+    pub(crate) fn screen(&self, point: &Point, full: u32) -> Result<bool, Halt> {
+        let first = self.test(point, self.steering(full))?;
+        let outcome = if first.trial.is_certain() { first } else { self.test(point, full)? };
+        Ok(outcome.trial.passes())
+    }
+
     /// The outcome of one replication of `point`, if it fails by so much that more could not make it pass.
     fn hopeless(&self, point: &Point) -> Result<Option<PointOutcome>, Halt> {
         let first = self.test(point, self.steering(INITIAL_REPLICATIONS))?;
