@@ -10,9 +10,13 @@ import sys
 import tempfile
 from pathlib import Path
 
+import study_tables
+import tables
 from builds import BASELINE, build, build_baseline
 from systems import ROOT
-from tables import TABLES, Setup
+from tables import Setup
+
+TABLES = tables.TABLES | study_tables.TABLES
 
 
 def main() -> None:
