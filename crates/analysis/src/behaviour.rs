@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::fmt::Debug;
 
-use gameday_engine::measure::{Readings, ServiceMeter};
+use gameday_engine::measure::{Meter, Readings, ServiceMeter};
 use gameday_spec::layout::{Layout, each_call};
 use gameday_spec::schema::{During, Scenario, Service};
 use models::world::Gauge;
@@ -81,12 +81,14 @@ impl Behaviour {
             false => scenario.services.values().map(|service| f64::from(service.replica_count())).sum(),
         };
 
-        let mut recorder = Recorder { layout, replication, values, series: Vec::new(), t_s: Vec::new() };
+        let mut recorder =
+            Recorder { layout, replication, values, series: Vec::new(), t_s: Vec::new(), bad: Vec::new() };
         if detail == Detail::Curves {
             let steps = &replication.measure.run.steps;
             let points = steps.chunks(steps.len().div_ceil(POINTS_MAX).max(1));
             recorder.t_s = points.map(|point| point[point.len() - 1].end.as_secs_f64()).collect();
-            recorder.series = metrics::series(layout, replication);
+            recorder.series = metrics::strategy_series(layout, replication);
+            recorder.bad = recorder.points(&bad_requests(&replication.measure.run));
         }
 
         let strategies = if detail == Detail::Totals { Vec::new() } else { recorder.strategies() };
@@ -129,6 +131,8 @@ struct Recorder<'a> {
     values: &'a [MetricValue],
     series: Vec<Series>,
     t_s: Vec<f64>,
+    /// The points of the bad client requests, which every strategy shows.
+    bad: Vec<Option<f32>>,
 }
 
 impl Recorder<'_> {
@@ -249,17 +253,12 @@ impl Recorder<'_> {
 
     /// A strategy whose only curve is that of the bad client requests.
     fn strategy(&self, family: &str, subject: &str, settings: &dyn Debug) -> Strategy {
-        let run = &self.replication.measure.run;
-        let bad = run.steps.iter().zip(&run.outcomes).map(|(step, outcomes)| {
-            (step.end.as_secs_f64(), (outcomes.failed + outcomes.late) as f64 / step.length.as_secs_f64())
-        });
-
         Strategy {
             family: family.to_owned(),
             subject: subject.to_owned(),
             settings: hash_name(&format!("{settings:?}")),
             metrics: Vec::new(),
-            curves: vec![self.curve("bad", &bad.collect())],
+            curves: vec![("bad".to_owned(), self.bad.clone())],
             replica_loads: Vec::new(),
         }
     }
@@ -282,20 +281,32 @@ impl Recorder<'_> {
     }
 
     fn curve(&self, name: &str, samples: &Samples) -> (String, Vec<Option<f32>>) {
+        (name.to_owned(), self.points(samples))
+    }
+
+    fn points(&self, samples: &Samples) -> Vec<Option<f32>> {
         let mut rest = &samples[..];
-        let mut points = Vec::new();
+        let mut points = Vec::with_capacity(self.t_s.len());
         for end_s in &self.t_s {
-            let (within, later) = rest.split_at(rest.partition_point(|(t_s, _)| t_s <= end_s));
+            let (within, later) = rest.split_at(rest.iter().take_while(|(t_s, _)| t_s <= end_s).count());
             let value = mean(within.iter().map(|(_, value)| *value).filter(|value| value.is_finite()));
             points.push(value.is_finite().then_some(value as f32));
             rest = later;
         }
-        (name.to_owned(), points)
+        points
     }
 
     fn measured_s(&self) -> f64 {
         self.replication.measure.measured(self.replication.end).as_secs_f64()
     }
+}
+
+/// The failed and late requests per second.
+fn bad_requests(run: &Meter) -> Samples {
+    let rates = run.steps.iter().zip(&run.outcomes).map(|(step, outcomes)| {
+        (step.end.as_secs_f64(), (outcomes.failed + outcomes.late) as f64 / step.length.as_secs_f64())
+    });
+    rates.collect()
 }
 
 fn gauge_samples(readings: &Readings) -> Samples {

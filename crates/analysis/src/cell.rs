@@ -148,9 +148,12 @@ impl Cell {
     pub(crate) fn lines(&self) -> String {
         let mut text = String::new();
         for (metric, value) in &self.figures {
-            let [kind, subject, name] = metric.each_ref().map(|part| escape(part));
+            for part in metric {
+                text.push_str(&escape(part));
+                text.push('\t');
+            }
             // Writing to a String cannot fail.
-            let _ = writeln!(text, "{kind}\t{subject}\t{name}\t{value}");
+            let _ = writeln!(text, "{value}");
         }
         for Step { end_s, ok, failed, p99_ms } in &self.timeline {
             let p99_ms = p99_ms.map_or_else(String::new, |value| value.to_string());

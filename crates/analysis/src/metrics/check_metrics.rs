@@ -34,7 +34,8 @@ fn window_metrics(
     let mut list = Vec::new();
     for &subject in subjects {
         let (kind, name) = subject.label(scenario);
-        list.extend(stream(kind, name, tallies(measure, subject, during), covered.span, totals.predicts));
+        let sections = tallies(measure, subject, during);
+        list.extend(stream(kind, name, (sections, &Tally::total(sections)), covered.span, totals.predicts));
         if let Subject::Service(index) = subject {
             list.extend(gauges(name, &scenario.services[index], &measure.services[index], covered));
         }

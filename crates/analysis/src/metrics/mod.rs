@@ -175,7 +175,7 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     let stream = |kind, subject: &str, meter: &Meter| {
         let total = meter.total();
         let unfinished = (total.begun - total.ended()) as f64;
-        let mut list = stream(kind, subject, &meter.sections, span, predicts);
+        let mut list = stream(kind, subject, (&meter.sections, &total), span, predicts);
         list.push(MetricValue::new(kind, subject, "unfinished", "requests", unfinished).counted().lower().rare());
         let unsent = total.unsent() as f64;
         list.push(MetricValue::new(kind, subject, metric::UNSENT, "requests", unsent).counted().lower().rare());
@@ -230,10 +230,15 @@ pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     list
 }
 
-/// Computes the request metrics of `subject` from its batches, which together last for `span`. `predicts` is set if the
-/// scenario has `Predict` steps, whose responses can be wrong.
-fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, predicts: bool) -> Vec<MetricValue> {
-    let total = Tally::total(sections);
+/// Computes the request metrics of `subject` from its batches and their total, which lasts for `span`. `predicts` is set
+/// if the scenario has `Predict` steps, whose responses can be wrong.
+fn stream(
+    kind: &str,
+    subject: &str,
+    (sections, total): (&[Tally], &Tally),
+    span: SimDuration,
+    predicts: bool,
+) -> Vec<MetricValue> {
     let count = |name: &str, value: u64| MetricValue::new(kind, subject, name, "requests", value as f64).counted();
     let mut list =
         vec![count("requests", total.begun), count("ok", total.ok()).higher(), count("failed", total.failed()).lower()];
@@ -246,7 +251,7 @@ fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, pred
     list.push(MetricValue::new(kind, subject, "rate", "1/s", total.begun as f64 / span.as_secs_f64()));
     let spread = |name: &str, unit, select: &dyn Fn(&Tally) -> Option<f64>| MetricValue {
         sections: sections.iter().filter_map(select).collect(),
-        ..MetricValue::new(kind, subject, name, unit, select(&total).unwrap_or(f64::NAN))
+        ..MetricValue::new(kind, subject, name, unit, select(total).unwrap_or(f64::NAN))
     };
     // Latency needs no batch means: its intervals come from the histograms of the batches.
     let latency = |name, ms: Option<f64>| MetricValue::new(kind, subject, name, "ms", ms.unwrap_or(f64::NAN)).lower();
@@ -347,14 +352,9 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     let scenario = layout.scenario;
     let measure = &replication.measure;
     let workloads: Vec<_> = scenario.workloads.keys().zip(&measure.workloads).collect();
-    let calls = measure.services.iter().map(|service| &service.calls);
-    let calls: Vec<_> = scenario.services.keys().zip(calls).collect();
-    let mut list = vec![
-        counts("traffic", "workload", "offered", &workloads),
-        latencies("latency", "workload", &workloads),
-        counts("calls", "service", "calls", &calls),
-        latencies("service_latency", "service", &calls),
-    ];
+    let mut list =
+        vec![counts("traffic", "workload", "offered", &workloads), latencies("latency", "workload", &workloads)];
+    list.extend(calls(scenario, measure));
     if workloads.len() > 1 {
         list.push(counts("traffic", "run", "offered", &[(&String::new(), &measure.run)]));
     }
@@ -372,13 +372,33 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     list.extend(chaos::strengths(layout, measure));
     list.extend(journeys::series(scenario, measure));
     list.extend(alerts::budgets(replication));
+    list.push(queues(scenario, measure));
+    list
+}
+
+/// Those of the [`series`] that show how the strategies of services behave.
+pub(crate) fn strategy_series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
+    let mut list = Vec::from(calls(layout.scenario, &replication.measure));
+    list.extend(cluster::series(layout, replication));
+    list.extend(release::series(layout, replication));
+    list.push(queues(layout.scenario, &replication.measure));
+    list
+}
+
+/// The rates and the latencies of the calls to each service.
+fn calls(scenario: &Scenario, measure: &Measure) -> [Series; 2] {
+    let meters = measure.services.iter().map(|service| &service.calls);
+    let streams: Vec<_> = scenario.services.keys().zip(meters).collect();
+    [counts("calls", "service", "calls", &streams), latencies("service_latency", "service", &streams)]
+}
+
+fn queues(scenario: &Scenario, measure: &Measure) -> Series {
     let queue = |(name, service): (&String, &ServiceMeter)| {
         let [busy, _, waiting, _] = &service.gauges;
         gauge_group(name, &[&waiting.steps, &busy.steps])
     };
-    let queues = scenario.services.keys().zip(&measure.services).map(queue).collect();
-    list.push(Series::new("queue", "service", &[("waiting", "requests"), ("in_service", "requests")], queues));
-    list
+    let groups = scenario.services.keys().zip(&measure.services).map(queue).collect();
+    Series::new("queue", "service", &[("waiting", "requests"), ("in_service", "requests")], groups)
 }
 
 pub(crate) fn utilisation(scenario: &Scenario, measure: &Measure) -> Series {
