@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_engine::measure::cluster::RecoveryEnd;
 use gameday_spec::layout::Layout;
 use gameday_spec::text::{Code, Problem};
+use models::chaos::FaultId;
 use models::self_healing::Affected;
+use sim_core::Time;
 use sim_core::condition::ConditionKind;
 
 use super::gap_exposure::{ExposedGap, TOO_SHORT};
@@ -17,6 +19,8 @@ use crate::metrics::{Replication, detect_incidents};
 
 /// A fault shows its first harm within this fraction of the time that a system gets to recover.
 const ONSET: f64 = 1.0 / 3.0;
+/// A script escalates a fault if its strength, victims or duration reach this multiple of their earlier peak.
+const ESCALATION: f64 = 2.0;
 
 pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Option<ExposedGap> {
     // An open incident has shown the harm, and has its own condition.
@@ -24,7 +28,9 @@ pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Option<Exp
         return None;
     }
 
-    let message = first_injection(layout, replication).or_else(|| lost_service(layout, replication))?;
+    let message = first_injection(layout, replication)
+        .or_else(|| escalation(layout, replication))
+        .or_else(|| lost_service(layout, replication))?;
     let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("lengthen the run by a minute or more");
     Some(ExposedGap::new(ConditionKind::Gap, problem))
 }
@@ -37,6 +43,37 @@ fn first_injection(layout: &Layout<'_>, replication: &Replication) -> Option<Str
 
     let late = firsts.find(|record| replication.end.since(record.begun).as_secs_f64() < onset_s)?;
     Some(format!("the run ends just after the fault {} begins", layout.faults[usize::from(late.fault.0)]))
+}
+
+/// Describes a fault that its script makes much worse just before the end.
+fn escalation(layout: &Layout<'_>, replication: &Replication) -> Option<String> {
+    let chaos = &replication.measure.chaos;
+    let onset_s = ONSET * grace_s(replication);
+    let escalates = |values: &mut dyn Iterator<Item = (Time, f64)>| {
+        let (mut earlier, mut late) = (None, 0.0);
+        for (time, value) in values {
+            let is_late = replication.end.since(time).as_secs_f64() < onset_s;
+            let peak = if is_late { &mut late } else { earlier.get_or_insert(0.0) };
+            *peak = value.max(*peak);
+        }
+        late > 0.0 && earlier.is_some_and(|peak| late >= ESCALATION * peak)
+    };
+
+    for (id, _) in (0..).map(FaultId).zip(&layout.scenario.faults).filter(|(_, fault)| fault.when.is_scripted()) {
+        let records = chaos.injections.iter().filter(|record| record.fault == id);
+        let mut victims = BTreeMap::new();
+        for record in records.clone() {
+            *victims.entry(record.begun).or_insert(0.0) += f64::from(record.victims);
+        }
+        let mut durations = records
+            .map(|record| (record.begun, record.ended.unwrap_or(replication.end).since(record.begun).as_secs_f64()));
+        let mut strengths = chaos.strengths.get(&id).into_iter().flatten().copied();
+
+        if escalates(&mut victims.into_iter()) || escalates(&mut durations) || escalates(&mut strengths) {
+            return Some(format!("the run ends just after the fault {} gets worse", layout.faults[usize::from(id.0)]));
+        }
+    }
+    None
 }
 
 /// Describes a service that has just lost all its pods, and has never got one back.

@@ -188,3 +188,17 @@ fn a_wrong_name_or_unit_is_an_error() {
         assert!(errors.contains(message), "{errors}");
     }
 }
+
+#[test]
+fn a_fault_that_escalates_just_before_the_end_is_no_pass() {
+    let delay = r#"Latency(delay: "60s")"#;
+    for (what, code, verdict) in [
+        (delay, "strength(if now < 119 { 0.01 } else { 60.0 }); inject();", Verdict::Inconclusive),
+        (delay, "strength(if now < 119 { 0.0 } else { 60.0 }); inject();", Verdict::Inconclusive),
+        (delay, "strength(0.01 + now / 1e4); inject();", Verdict::Pass),
+        ("Slow(1.1)", "if now == 30 || now == 115 { inject(); } if now == 31 { lift(); }", Verdict::Inconclusive),
+    ] {
+        let overrides = [r#"expect=[(slo: "users", good: "95%", within: "2s")]"#, "replications=10"];
+        assert_eq!(run(&[&fault(what, WEB, &script(code))], &overrides).verdict(), verdict, "{code}");
+    }
+}
