@@ -45,7 +45,7 @@ pub(super) fn estimate(samples: &[&CheckSample], values: &[f64], chance: &Chance
     let batches: Vec<f64> = samples[0].batches.iter().map(|value| value.unwrap_or(f64::NAN)).collect();
     let plain = confidence_intervals::from_values(values, &batches, samples.len(), &rule.unit)?;
     if let Some(requests) = requests(samples).filter(|_| rule.unit == "%") {
-        let mut share = Share::new(plain.value, requests);
+        let mut share = Share { burst: least_burst(samples), ..Share::new(plain.value, requests) };
         // In a single replication, a scheduled outage would look like a random burst.
         if samples.len() > 1 {
             share = share.with_bursts_in(values);
@@ -65,6 +65,11 @@ pub(super) fn estimate(samples: &[&CheckSample], values: &[f64], chance: &Chance
 /// The number of requests that the check counts, if it is about their outcomes.
 pub(super) fn requests(samples: &[&CheckSample]) -> Option<u64> {
     samples.iter().map(|sample| sample.trials).sum()
+}
+
+/// The number of requests that fail together by design, even if none has failed.
+pub(super) fn least_burst(samples: &[&CheckSample]) -> f64 {
+    samples.iter().filter_map(|sample| sample.batch_size).fold(1.0, f64::max)
 }
 
 /// The number of requests that one long queue would make bad, if it could reach a threshold or a limit. A run that

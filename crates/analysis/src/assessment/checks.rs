@@ -38,6 +38,8 @@ use crate::metrics::{LEVEL, PROBABILITY};
 const COUNT_NOISE: f64 = 3.0;
 const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
                           longer run or more replications";
+const UNSTARTED_JOURNEYS: &str = "the `users` were held up, and the journeys that they did not start could change this; \
+    use a `rate`, or check `journeys.completed`";
 const UNFINISHED_JOURNEYS: &str = "the journeys that are still under way at the end could change this; lengthen the run, or \
                                    add a `warm_up` that is longer than a journey";
 const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
@@ -194,7 +196,13 @@ fn judge(samples: &[&CheckSample], values: &[f64], found: &CheckEstimate, is_ste
         }
         Verdict::Inconclusive => (Verdict::Inconclusive, doubt(samples[0], found)),
         Verdict::Pass if depends_on_unfinished_journeys(samples, estimate.range) => {
-            (Verdict::Inconclusive, UNFINISHED_JOURNEYS.to_owned())
+            let mut unfinished = samples.iter().filter_map(|sample| sample.unfinished_journeys);
+            let reason = if unfinished.any(|unfinished| unfinished.unstarted > 0) {
+                UNSTARTED_JOURNEYS
+            } else {
+                UNFINISHED_JOURNEYS
+            };
+            (Verdict::Inconclusive, reason.to_owned())
         }
         Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),
         Verdict::Pass if rests_on_one_outcome(rule, values) => (Verdict::Inconclusive, ONE_OUTCOME.to_owned()),
@@ -281,7 +289,8 @@ fn has_few_trials(samples: &[&CheckSample], count: f64) -> bool {
     };
 
     let per_percent = requests as f64 / samples.len() as f64 / 100.0;
-    let (low, high) = Share::new(count / per_percent, requests).range();
+    let burst = check_estimates::least_burst(samples);
+    let (low, high) = Share { burst, ..Share::new(count / per_percent, requests) }.range();
     rule.verdict(low * per_percent, high * per_percent) != Verdict::Pass
 }
 

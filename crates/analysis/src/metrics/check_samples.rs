@@ -76,6 +76,9 @@ pub(crate) struct CheckSample {
     /// For a percentage of requests: the [latency](super::queue_limits) from which queueing can make requests bad.
     #[serde(default)]
     pub(crate) queue_limit_ms: Option<f64>,
+    /// The number of requests that [share one call](super::batched_calls).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) batch_size: Option<f64>,
     /// For a metric of journeys: those that the run has cut short.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unfinished_journeys: Option<super::journeys::Unfinished>,
@@ -127,6 +130,7 @@ pub(crate) fn samples(
     });
     let has_random_errors = has_random_errors(scenario);
     let queue_limit = super::queue_limits::shortest(scenario, &replication.measure);
+    let batch_sizes = super::batched_calls::mean_sizes(layout, &replication.measure, whole);
     let sampler = Sampler { layout, replication, limited_failures: shares.collect(), has_random_errors, queue_limit };
     let sample = |(expect, found): (&Expect, &Option<(&Window, &MetricValue)>)| {
         let mut sample = match (&expect.slo, found) {
@@ -135,6 +139,9 @@ pub(crate) fn samples(
             (None, None) => CheckSample { rule: metric_rule(expect, None), ..CheckSample::default() },
         };
         sample.rule.expects_harm |= scenario.task.is_some();
+        let of_slo = expect.slo.as_ref().and_then(|workload| Subject::find(scenario, "workload", workload));
+        let checked = of_slo.or_else(|| subject(layout, &found.as_ref()?.1.metric));
+        sample.batch_size = checked.and_then(|subject| batch_sizes.get(&subject).copied());
         sample.is_disrupted = sampler.is_disrupted(expect.during);
         // Nothing can fail in an empty window, so its value would pass the check without evidence.
         if replication.measure.windows.covered(expect.during).is_some_and(|covered| covered.ends.is_empty()) {
@@ -253,6 +260,7 @@ impl Sampler<'_> {
         let of_trials = subject(self.layout, &found.metric).filter(|_| has_trials);
         let sample = CheckSample {
             queue_limit_ms: None,
+            batch_size: None,
             trials: of_trials
                 .map(|subject| self.trials(subject, expect.during))
                 .or_else(|| self.other_trials(&found.metric)),

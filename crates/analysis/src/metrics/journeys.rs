@@ -14,6 +14,8 @@ use sim_core::results::{Group, Series, Table};
 
 /// The number of batches that give the interval of a single replication.
 const BATCHES: usize = 20;
+/// The number of equal parts of a run, whose best gives the pace of a fixed number of users.
+const PARTS: usize = 10;
 
 /// A workload's name, journey and samples.
 type Journey<'a> = (&'a String, &'a Visit, &'a [(Time, Funnel)]);
@@ -126,6 +128,8 @@ pub(crate) struct Unfinished {
     pub(crate) ratio: f64,
     /// The change in the metric from their [coming losses](with_coming_losses).
     pub(crate) shift: f64,
+    /// The journeys that a fixed number of users did not start. They are among those losses.
+    pub(crate) unstarted: u64,
 }
 
 /// `None` unless `metric` is one of journeys that have an end.
@@ -136,7 +140,9 @@ pub(super) fn unfinished(scenario: &Scenario, measure: &Measure, metric: &Metric
         |samples| Some(metrics_of((name, visit, samples)).iter().find(|value| value.metric == *metric)?.value);
 
     let now = value_of(samples)?;
-    let later = with_coming_losses(visit, samples, metric);
+    let unstarted = unstarted(scenario, measure, scenario.workloads.get_index_of(name)?);
+    let mut later = with_coming_losses(visit, samples, metric);
+    later.last_mut()?.1.steps[0].stuck += unstarted;
     let shift = Some(value_of(&later)? - now).filter(|shift| shift.is_finite()).unwrap_or(0.0);
 
     let period = Period(samples);
@@ -147,32 +153,65 @@ pub(super) fn unfinished(scenario: &Scenario, measure: &Measure, metric: &Metric
         ended_orders += chance * period.at_step(index, FunnelStep::lost);
     }
     let ratio = (period.sum(|step| step.present) / period.ended().max(1.0)).max(open_orders / ended_orders.max(1.0));
-    Some(Unfinished { ratio, shift })
+    Some(Unfinished { ratio, shift, unstarted })
+}
+
+/// The journeys that a fixed number of users did not start, compared with the best part of the run. The shortfall of a
+/// part counts by its share of bad requests, because users who think at the same time also start nothing.
+fn unstarted(scenario: &Scenario, measure: &Measure, workload: usize) -> u64 {
+    if scenario.workloads[workload].users.is_none() {
+        return 0;
+    }
+
+    let (samples, meter) = (&measure.funnels[workload], &measure.workloads[workload]);
+    let size = (samples.len() / PARTS).max(1);
+    let parts = samples.windows(size + 1).step_by(size).map(Period);
+    // The first part can have the start of every user.
+    let best = parts.clone().skip(1).map(|period| period.started() - period.lost()).fold(0.0, f64::max);
+
+    let (mut missing, mut bad_share) = (0.0, 0.0);
+    for (index, (period, outcomes)) in parts.zip(meter.outcomes.chunks(size)).enumerate() {
+        let unsent = meter.unsent.iter().skip(index * size).take(size).map(|unsent| unsent.bad());
+        let bad: u64 = outcomes.iter().map(|outcomes| outcomes.failed + outcomes.late).chain(unsent).sum();
+        let good: u64 = outcomes.iter().map(|outcomes| outcomes.good).sum();
+        if bad + good > 0 {
+            bad_share = bad as f64 / (bad + good) as f64;
+        }
+        missing += bad_share * (best - period.started()).max(0.0);
+    }
+    missing as u64
 }
 
 /// Adds the losses among the users who are under way. Each step loses the share that it has lost so far. A step that
 /// nobody has got through loses everybody, in the way that `metric` counts.
 fn with_coming_losses(visit: &Visit, samples: &[(Time, Funnel)], metric: &Metric) -> Vec<(Time, Funnel)> {
     let period = Period(samples);
-    let visits = visit.visits();
+    let shares = Vec::from_iter((0..visit.steps.len()).map(|index| {
+        let through = period.at_step(index, |step| step.reached) - period.at_step(index, |step| step.present);
+        let share = |count| (period.at_step(index, count) / through).min(1.0);
+        match metric.name.as_str() {
+            _ if through > 0.0 => [share(|step| step.failed), share(|step| step.gave_up), share(|step| step.stuck)],
+            names::GAVE_UP => [0.0, 1.0, 0.0],
+            names::STUCK => [0.0, 0.0, 1.0],
+            _ => [1.0, 0.0, 0.0],
+        }
+    }));
+
+    let mut coming = vec![0.0; shares.len()];
+    for (from, visits) in visit.visits().iter().enumerate() {
+        // A user is lost at most once.
+        let risk: f64 =
+            visits.iter().zip(&shares).map(|(visits, shares)| visits.min(1.0) * shares.iter().sum::<f64>()).sum();
+        for (users, visits) in coming.iter_mut().zip(visits) {
+            *users += period.at_step(from, |step| step.present) * visits.min(1.0) / risk.max(1.0);
+        }
+    }
+
     let mut later = samples.to_vec();
     let Some((_, funnel)) = later.last_mut() else { return later };
-
-    for (index, step) in funnel.steps.iter_mut().enumerate() {
-        let from_step =
-            |(from, row): (usize, &Vec<f64>)| period.at_step(from, |step| step.present) * row[index].min(1.0);
-        let coming: f64 = visits.iter().enumerate().map(from_step).sum();
-        let through = period.at_step(index, |step| step.reached) - period.at_step(index, |step| step.present);
-        let lost = |count| (coming * (period.at_step(index, count) / through).min(1.0)).round() as u64;
-
-        if through > 0.0 {
-            step.failed += lost(|step| step.failed);
-            step.gave_up += lost(|step| step.gave_up);
-            step.stuck += lost(|step| step.stuck);
-        } else if metric.name == names::GAVE_UP {
-            step.gave_up += coming.round() as u64;
-        } else {
-            step.failed += coming.round() as u64;
+    for ((step, users), shares) in funnel.steps.iter_mut().zip(coming).zip(shares) {
+        for (count, share) in [&mut step.failed, &mut step.gave_up, &mut step.stuck].into_iter().zip(shares) {
+            *count += (users * share).round() as u64;
         }
     }
     later

@@ -5,6 +5,7 @@
 pub(crate) mod achieved_slowdown;
 pub mod aggregation;
 pub(crate) mod alerts;
+mod batched_calls;
 mod call_graph;
 mod chaos;
 mod check_metrics;

@@ -1,5 +1,7 @@
 //! A `Batcher` makes one call per batch, and its requests share the outcome.
 
+use sim_core::results::Verdict;
+
 use crate::helpers::{near, run_with, value};
 
 const PRODUCER: &str = r#"Scenario(name: "producer", duration: "2min",
@@ -32,4 +34,20 @@ fn a_crash_ends_the_requests_of_a_call_in_flight() {
     let results = run_with(PRODUCER, &[faults]);
     near(value(&results, "run", "", "failed.reset"), 200.0, 0.25);
     assert!(value(&results, "run", "", "ok") > 10_000.0);
+}
+
+#[test]
+fn the_requests_of_one_call_are_one_observation() {
+    let text = r#"Scenario(name: "rare", duration: "3min",
+        components: { "batch": Batcher(time: [(1, "1ms"), (100, "1ms")], max_queue_delay: "2s", gpus: 0) },
+        services: {
+            "web": (workers: None, endpoints: { "put": [Use(of: "batch", to: "send", steps: [Call(to: "sink")])] }),
+            "sink": (error_rate: "0.5%", endpoints: { "put": [Sleep("50ms")] }),
+        },
+        workloads: { "users": (to: "web", rate: "100/s") },
+        expect: [(slo: "users", good: "99.9%", within: "9s")])"#;
+    for seed in 1..=8 {
+        assert_ne!(run_with(text, &[&format!("seed={seed}")]).verdict(), Verdict::Pass, "{seed}");
+    }
+    assert_eq!(run_with(text, &["services.sink.error_rate=0%", "expect[0].good=95%"]).verdict(), Verdict::Pass);
 }

@@ -159,3 +159,21 @@ fn a_journey_that_cannot_work_is_an_error() {
         assert!(errors.contains(message), "{errors}");
     }
 }
+
+#[test]
+fn closed_users_who_are_held_up_are_no_pass() {
+    let users = r#"workloads.users=(users: (count: 30, think: "1s"), visit: (think: "1s", steps: { "a": (to: "web"), "b": (to: "bank") }))"#;
+    let check = r#"expect=[(metric: "users.journeys.lost_share", below: "5%")]"#;
+    for (lasts, verdict) in [("3min", Verdict::Inconclusive), ("3s", Verdict::Pass)] {
+        let fault = format!(r#"faults=[(what: Pause, target: (service: "bank"), when: At("2min"), lasts: "{lasts}")]"#);
+        assert_eq!(run_with(SHOP, &[users, check, &fault]).checks[0].verdict, verdict, "{lasts}");
+    }
+}
+
+#[test]
+fn closed_users_who_think_at_the_same_time_are_not_held_up() {
+    let users =
+        r#"workloads.users=(users: (count: 900, think: "2min"), visit: (think: "1s", steps: { "a": (to: "web") }))"#;
+    let check = r#"expect=[(metric: "users.journeys.lost_share", below: "5%")]"#;
+    assert_eq!(run_with(SHOP, &[users, check, "services.web.error_rate=0.5%"]).checks[0].verdict, Verdict::Pass);
+}
