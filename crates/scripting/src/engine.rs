@@ -19,6 +19,8 @@ pub(crate) const OPERATIONS_MAX: u64 = 100_000;
 pub(crate) const ELEMENTS_MAX: usize = 10_000;
 /// The deepest nesting of arrays and maps in a script's `state`.
 pub(crate) const DEPTH_MAX: usize = 100;
+/// The same for any variable during an evaluation. Building a deeper value takes minutes, because each level is a copy.
+const VARIABLE_LEVELS_MAX: usize = 1_000;
 /// The maximum total size of the strings in a value, in bytes.
 const STRING_MAX: usize = 10_000;
 /// The deepest nesting of function calls.
@@ -114,6 +116,9 @@ fn check_variables(context: &EvalContext<'_, '_, '_, '_, '_, '_>) -> Fallible<()
     }
 
     for value in context.scope().iter_raw().map(|(_, _, value)| value).chain(context.this_ptr()) {
+        if crate::running_script::is_deeper(value, VARIABLE_LEVELS_MAX) {
+            return Err(format!("a variable is nested more than {VARIABLE_LEVELS_MAX} deep").into());
+        }
         context.engine().ensure_data_size_within_limits(value)?;
     }
     Ok(())

@@ -131,7 +131,7 @@ impl Instance {
 }
 
 /// Whether `value` has more than `levels` levels of arrays and maps.
-fn is_deeper(value: &Dynamic, levels: usize) -> bool {
+pub(crate) fn is_deeper(value: &Dynamic, levels: usize) -> bool {
     let is_too_deep = |inner: &Dynamic| levels == 0 || is_deeper(inner, levels - 1);
     value.read_lock::<Array>().is_some_and(|array| array.iter().any(is_too_deep))
         || value.read_lock::<Map>().is_some_and(|map| map.values().any(is_too_deep))

@@ -84,6 +84,7 @@ fn a_script_that_nests_values_deeply_exits_with_code_3() {
     let scratch = scratch();
     let set = r#"services.web.balancer=Script(file: "rule.rhai")"#;
     for (code, message) in [
+        ("loop { state.all = [state]; } sample()", "a variable is nested more than 1000 deep"),
         ("state.before = state; sample()", "`state` is nested more than 100 deep"),
         ("state.all = if first { [] } else { [state.all] }; sample()", "`state` is nested more than 100 deep"),
         // One evaluation builds a value that is 5,000 levels deep, and then copies, compares and prints it.
