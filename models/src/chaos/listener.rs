@@ -27,6 +27,8 @@ pub enum JournalSubject {
 pub(super) struct Listener {
     /// Whether anything needs the facts.
     pub(super) is_on: bool,
+    /// Whether a metric needs the ends of the clients' requests.
+    pub(super) watches_requests: bool,
     pub(super) metrics: Vec<LiveMetric>,
     entries: Vec<AwaitedEntry>,
     limits: Vec<Limit>,

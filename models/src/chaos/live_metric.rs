@@ -5,8 +5,9 @@
 
 use gameday_algorithms::ids::{ComponentId, ServiceId, WorkloadId};
 use gameday_algorithms::metric_spec::Kind;
-use sim_core::Time;
+use gameday_algorithms::outcome::Outcome;
 use sim_core::stats::Histogram;
+use sim_core::{SimDuration, Time};
 
 use crate::world::{Fact, Gauge, World};
 
@@ -73,7 +74,7 @@ struct Window {
 impl LiveSource {
     /// Whether the metric is computed from facts.
     pub(super) fn listens(&self) -> bool {
-        matches!(self, LiveSource::Requests(..) | LiveSource::Calls(..) | LiveSource::Reading(..))
+        matches!(self, LiveSource::Requests(_, Statistic::Rate) | LiveSource::Calls(..) | LiveSource::Reading(..))
     }
 
     fn covers(&self, service: ServiceId, workload: Option<WorkloadId>) -> bool {
@@ -90,18 +91,21 @@ impl LiveMetric {
         LiveMetric { source, read_at: Time::ZERO, window: Window::default(), level: 0, integrals: [0; 2] }
     }
 
+    /// Records the end of a client's request. That is much cheaper than finding it among the facts.
+    #[inline(never)]
+    pub(super) fn record_request(&mut self, workload: WorkloadId, outcome: Outcome, latency: SimDuration) {
+        if matches!(self.source, LiveSource::Requests(wanted, _) if wanted.is_none_or(|id| id == workload)) {
+            self.window.end(outcome, latency);
+        }
+    }
+
     pub(super) fn record(&mut self, fact: &Fact) {
         match *fact {
             Fact::Called { service, customer, .. } if self.source.covers(service, customer.unzip().0) => {
                 self.window.begun += 1;
             }
-            Fact::Returned { service, customer, outcome, latency, .. }
-                if self.source.covers(service, customer.unzip().0) =>
-            {
-                match outcome.is_served() {
-                    true => self.window.values.record(latency.as_nanos()),
-                    false => self.window.failed += 1,
-                }
+            Fact::Returned { service, outcome, latency, .. } if self.source.covers(service, None) => {
+                self.window.end(outcome, latency);
             }
             Fact::Component { component, reading, value } if matches!(self.source, LiveSource::Reading(id, index, ..) if id == component && index == reading) =>
             {
@@ -138,6 +142,15 @@ impl LiveMetric {
 }
 
 impl Window {
+    #[inline(always)]
+    fn end(&mut self, outcome: Outcome, latency: SimDuration) {
+        if outcome.is_served() {
+            self.values.record(latency.as_nanos());
+        } else {
+            self.failed += 1;
+        }
+    }
+
     fn value(&self, statistic: Statistic, seconds: f64) -> f64 {
         let ended = (self.failed + self.values.count()) as f64;
         match statistic {
@@ -157,6 +170,7 @@ impl World {
     pub(super) fn add_live_metric(&mut self, source: LiveSource) -> usize {
         let listener = &mut self.chaos.listener;
         listener.is_on |= source.listens();
+        listener.watches_requests |= matches!(source, LiveSource::Requests(..));
         listener.metrics.push(LiveMetric::new(source));
         listener.metrics.len() - 1
     }

@@ -451,9 +451,9 @@ impl Chaos {
         self.resized.contains(&service)
     }
 
-    /// Whether there are any steady-state checks.
+    /// Whether a steady-state check or a live metric needs the clients' requests.
     pub(crate) fn is_watched(&self) -> bool {
-        !self.steady.is_empty()
+        !self.steady.is_empty() || self.listener.watches_requests
     }
 }
 

@@ -107,8 +107,11 @@ impl Chaos {
         }
     }
 
-    /// Records a completed client request in the checks of its workload.
+    /// Records a completed client request in the checks and live metrics of its workload.
     pub(crate) fn watch(&mut self, of: WorkloadId, outcome: Outcome, latency: SimDuration) {
+        for metric in &mut self.listener.metrics {
+            metric.record_request(of, outcome, latency);
+        }
         for watch in &mut self.steady {
             let SteadyState::Requests { workload, within, .. } = watch.check else { continue };
             if workload == of {
