@@ -117,6 +117,8 @@ impl LoadCycle {
                         rates: rates.clone(),
                         step: self.step,
                         entry,
+                        is_constant: rates.iter().all(|rate| *rate == peak),
+                        has_risen: false,
                         credit: matches!(process, Arrivals::Deterministic(_)).then_some(0.0),
                     };
                     let rng = seed.stream(&format!("workload/{name}/arrivals"));
@@ -192,6 +194,9 @@ struct Thinned {
     rates: Arc<[f64]>,
     step: SimDuration,
     entry: Entry,
+    /// Whether the cycle is always at its peak, and whether the ramp is over. Every arrival is then kept.
+    is_constant: bool,
+    has_risen: bool,
     /// For evenly spaced arrivals, the part of a request that is due.
     credit: Option<f64>,
 }
@@ -202,7 +207,8 @@ impl Arrive for Thinned {
             let elapsed = self.at_peak.next(rng)?.since(Time::ZERO);
             let index = (self.entry.point + elapsed).as_nanos() / self.step.as_nanos();
             let mut share = self.rates[index as usize % self.rates.len()] / self.peak;
-            if elapsed < self.entry.ramp {
+            self.has_risen = elapsed >= self.entry.ramp;
+            if !self.has_risen {
                 share *= elapsed.as_secs_f64() / self.entry.ramp.as_secs_f64();
             }
 
@@ -210,6 +216,18 @@ impl Arrive for Thinned {
             if share >= 1.0 || self.credit.map_or_else(|| rng.chance(share), |credit| credit >= 1.0) {
                 return Some(self.entry.at + elapsed);
             }
+        }
+    }
+
+    fn extend(&mut self, rng: &mut Rng, to: &mut Vec<Time>, count: usize) {
+        if !self.is_constant || !self.has_risen {
+            return to.extend(std::iter::from_fn(|| self.next(rng)).take(count));
+        }
+
+        let first = to.len();
+        self.at_peak.extend(rng, to, count);
+        for time in &mut to[first..] {
+            *time = self.entry.at + time.since(Time::ZERO);
         }
     }
 }

@@ -94,7 +94,7 @@ impl DowntimeMeter {
 }
 
 impl Observer<World> for DowntimeMeter {
-    #[inline]
+    #[inline(always)]
     fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Returned { customer: Some((workload, _)), outcome, latency, .. } => {
