@@ -1,10 +1,18 @@
 //! An opaque image, and the shapes that a chart paints on it.
 
-use std::ops::Range;
-
 use tiny_skia::{FillRule, Mask, Path, Point, Transform};
 
 use crate::palette::{COVERED, Color, Palette, WHITE};
+
+/// The coverage of this many pixels is computed together, so that the compiler can use vector instructions.
+const LANES: usize = 8;
+
+/// Adjacent pixels of a row, by their first index in the image and in the coverage.
+struct Span {
+    pixel: usize,
+    coverage: usize,
+    count: usize,
+}
 
 /// How much of each pixel a shape covers, and the position of the first pixel.
 pub(crate) struct Stencil {
@@ -33,7 +41,7 @@ pub(crate) struct Canvas {
     /// The index of each pixel's colour in `palette`.
     pub(crate) pixels: Vec<u8>,
     pub(crate) palette: Palette,
-    /// How much of each pixel the line that is being painted covers.
+    /// How much of each pixel the line that is being painted covers. Each row ends in `LANES` unused entries.
     coverage: Vec<u8>,
 }
 
@@ -44,7 +52,7 @@ impl Canvas {
             height,
             pixels: vec![WHITE; width * height],
             palette: Palette::new(),
-            coverage: vec![0; width * height],
+            coverage: vec![0; (width + LANES) * height],
         }
     }
 
@@ -78,16 +86,19 @@ impl Canvas {
         }
         let mut brush = self.palette.brush(color);
         let (pixels, coverage) = (&mut self.pixels[..], &mut self.coverage[..]);
-        for Range { start, end } in spans {
-            for at in start..end {
-                pixels[at] = brush.over(pixels[at], coverage[at]);
-                coverage[at] = 0;
+        for span in spans {
+            for (pixel, covered) in
+                pixels[span.pixel..][..span.count].iter_mut().zip(&mut coverage[span.coverage..][..span.count])
+            {
+                if *covered > 0 {
+                    *pixel = brush.over(*pixel, std::mem::take(covered) & COVERED);
+                }
             }
         }
     }
 
     /// Raises the coverage of the pixels within `reach` of a segment, and adds their indices to `spans`.
-    fn cover_segment(&mut self, from: Point, to: Point, reach: f32, spans: &mut Vec<Range<usize>>) {
+    fn cover_segment(&mut self, from: Point, to: Point, reach: f32, spans: &mut Vec<Span>) {
         let length = from.distance(to);
         let (run, rise) = if length > 0.0 { ((to.x - from.x) / length, (to.y - from.y) / length) } else { (1.0, 0.0) };
         let (slope, spread) = (run / rise, reach / rise.abs());
@@ -102,17 +113,20 @@ impl Canvas {
             if start >= end {
                 continue;
             }
-            let span = row * self.width + start as usize..row * self.width + end as usize;
-            let x = start as f32 + 0.5 - from.x;
-            let (mut along, mut across) = (x * run + y * rise, x * rise - y * run);
-            for covered in &mut self.coverage[span.clone()] {
-                let beyond = if along < 0.0 { along } else { along - length };
-                let is_beside = along >= 0.0 && beyond <= 0.0;
-                let distance = if is_beside { across.abs() } else { (across * across + beyond * beyond).sqrt() };
-                *covered = (*covered).max((limited(reach - distance) * COVERED as f32 + 0.5) as u8);
-                (along, across) = (along + run, across + rise);
+            let first = row * (self.width + LANES) + start as usize;
+            let count = (end - start) as usize;
+            let mut x = start as f32 + 0.5 - from.x;
+            for lanes in self.coverage[first..][..count.next_multiple_of(LANES)].as_chunks_mut::<LANES>().0 {
+                let steps: [u8; LANES] = std::array::from_fn(|lane| {
+                    let x = x + lane as f32;
+                    let (along, across) = (x * run + y * rise, x * rise - y * run);
+                    let beyond = along - between(along, length);
+                    whole(limited(reach - (across * across + beyond * beyond).sqrt()) * f32::from(COVERED))
+                });
+                *lanes = std::array::from_fn(|lane| lanes[lane].max(steps[lane]));
+                x += LANES as f32;
             }
-            spans.push(span);
+            spans.push(Span { pixel: first - row * LANES, coverage: first, count });
         }
     }
 
@@ -136,6 +150,18 @@ impl Canvas {
 /// `share`, limited to the range from 0 to 1.
 #[inline(always)]
 fn limited(share: f32) -> f32 {
-    let share = if share > 0.0 { share } else { 0.0 };
-    if share < 1.0 { share } else { 1.0 }
+    between(share, 1.0)
+}
+
+/// `value`, limited to the range from 0 to `most`.
+#[inline(always)]
+fn between(value: f32, most: f32) -> f32 {
+    let value = if value > 0.0 { value } else { 0.0 };
+    if value < most { value } else { most }
+}
+
+/// Rounds a value from 0 to 255. Adding 2^23 leaves it in the lowest bits, without the range checks of `as`.
+#[inline(always)]
+fn whole(value: f32) -> u8 {
+    (value + 8_388_608.0).to_bits() as u8
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use rustybuzz::ttf_parser::{GlyphId, OutlineBuilder};
-use rustybuzz::{Direction, Face, ShapePlan, UnicodeBuffer, script};
+use rustybuzz::{Direction, Face, GlyphBuffer, ShapePlan, UnicodeBuffer, script};
 use tiny_skia::{PathBuilder, Point, Transform};
 
 use crate::canvas::{Canvas, Stencil};
@@ -12,16 +12,40 @@ use crate::palette::Color;
 
 /// The number of positions within a pixel at which a glyph can start, in each direction.
 const PHASES: f32 = 4.0;
+/// The number of shaped texts that a font keeps.
+const TEXTS_MAX: usize = 1_024;
 
 struct Font {
     face: Face<'static>,
     plan: ShapePlan,
+    /// The texts so far. The charts of a run share most labels.
+    shaped: Mutex<BTreeMap<String, Arc<GlyphBuffer>>>,
 }
 
 impl Font {
     fn new(bytes: &'static [u8]) -> Font {
         let face = Face::from_slice(bytes, 0).expect("the file is a font");
-        Font { plan: ShapePlan::new(&face, Direction::LeftToRight, Some(script::LATIN), None, &[]), face }
+        Font {
+            plan: ShapePlan::new(&face, Direction::LeftToRight, Some(script::LATIN), None, &[]),
+            face,
+            shaped: Mutex::default(),
+        }
+    }
+
+    fn shape(&self, words: &str) -> Arc<GlyphBuffer> {
+        let shape = || {
+            let mut buffer = UnicodeBuffer::new();
+            buffer.push_str(words);
+            buffer.set_direction(Direction::LeftToRight);
+            buffer.set_script(script::LATIN);
+            Arc::new(rustybuzz::shape_with_plan(&self.face, &self.plan, buffer))
+        };
+
+        let mut known = self.shaped.lock().expect("shaping does not panic");
+        if known.len() == TEXTS_MAX {
+            known.clear();
+        }
+        known.entry(words.to_owned()).or_insert_with(shape).clone()
     }
 }
 
@@ -49,12 +73,8 @@ impl Glyphs {
     }
 
     pub(crate) fn write(&self, text: &Text, color: Color, canvas: &mut Canvas) {
-        let Font { face, plan } = &self.fonts[usize::from(text.is_bold)];
-        let mut buffer = UnicodeBuffer::new();
-        buffer.push_str(&text.words);
-        buffer.set_direction(Direction::LeftToRight);
-        buffer.set_script(script::LATIN);
-        let shaped = rustybuzz::shape_with_plan(face, plan, buffer);
+        let font @ Font { face, .. } = &self.fonts[usize::from(text.is_bold)];
+        let shaped = font.shape(&text.words);
         let scale = text.size / face.units_per_em() as f32;
         let width: i32 = shaped.glyph_positions().iter().map(|glyph| glyph.x_advance).sum();
         let mut pen = text.at.x - text.anchor * width as f32 * scale;

@@ -8,8 +8,25 @@ use crate::glyphs::{Glyphs, Text};
 use crate::palette::Color;
 
 /// The attributes that are painted. An element with any other is not of a chart.
-const ATTRIBUTES: &str = "x y width height cx cy r points fill stroke stroke-width opacity dy text-anchor font-family \
-    font-size font-weight";
+const ATTRIBUTES: [&str; 17] = [
+    "x",
+    "y",
+    "width",
+    "height",
+    "cx",
+    "cy",
+    "r",
+    "points",
+    "fill",
+    "stroke",
+    "stroke-width",
+    "opacity",
+    "dy",
+    "text-anchor",
+    "font-family",
+    "font-size",
+    "font-weight",
+];
 
 /// A polygon with more corners is a pale band along a line, whose edge needs no anti-aliasing.
 const SMOOTH_CORNERS_MAX: usize = 64;
@@ -23,7 +40,7 @@ pub(crate) fn paint(svg: &str, zoom: f32, glyphs: &Glyphs) -> Option<Canvas> {
     let scale = zoom * number(root, "width")? / drawn_width;
     let mut canvas = Canvas::white(width, height);
     for element in root.children().filter(Node::is_element) {
-        let is_known = element.attributes().all(|own| ATTRIBUTES.split(' ').any(|known| known == own.name()));
+        let is_known = element.attributes().all(|own| ATTRIBUTES.contains(&own.name()));
         is_known.then(|| paint_element(element, scale, &mut canvas, glyphs))??;
     }
     Some(canvas)

@@ -150,7 +150,8 @@ fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
 
 /// Rounds to five significant digits, but keeps all integer digits. NaN becomes `null`.
 pub(crate) fn rounded(value: f64) -> Value {
-    short(if value.abs() >= 1e4 { value.round() } else { format!("{value:.4e}").parse().unwrap_or(f64::NAN) })
+    let is_whole = value.abs() >= 1e4 || value == value.round();
+    short(if is_whole { value.round() } else { format!("{value:.4e}").parse().unwrap_or(f64::NAN) })
 }
 
 /// Serialises a whole number without its `.0`.

@@ -173,7 +173,7 @@ impl Font {
             Anchor::Middle => HPos::Center,
             Anchor::End => HPos::Right,
         };
-        let font = (FAMILY, self.size * SCALE * PLOTTERS_EM).into_font().style(style);
+        let font = (FAMILY, self.size * SCALE * PLOTTERS_EM, style).into_font();
         TextStyle { font, color: self.color.to_backend_color(), pos: Pos::new(horizontal, VPos::Top) }
     }
 
