@@ -73,7 +73,7 @@ fn own_time(calibrated: &Calibrated, service: &str) -> f64 {
     let endpoints = &calibrated.scenario.services[service].endpoints;
     assert_eq!(endpoints.len(), 1);
     let mut total = 0.0;
-    walk("", &endpoints[0], &mut |path, step| {
+    walk("endpoint", &endpoints[0], &mut |path, step| {
         if let (Step::Work(length) | Step::Sleep(length), false) = (step, path.contains("steps")) {
             total += 1e3 * length.mean(&Default::default()).unwrap();
         }

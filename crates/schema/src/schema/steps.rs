@@ -345,9 +345,10 @@ fn numbered<'a>(path: &str, ways: impl Iterator<Item = &'a Vec<Step>>) -> Vec<(S
 }
 
 /// Calls `visit` with each step and its path, including nested steps. `path` is the path of the list.
+/// A caller that ignores the paths passes an empty one, which saves formatting most of them.
 pub fn walk<'a>(path: &str, steps: &'a [Step], visit: &mut dyn FnMut(&str, &'a Step)) {
     for (index, step) in steps.iter().enumerate() {
-        let path = format!("{path}[{index}]");
+        let path = if path.is_empty() { String::new() } else { format!("{path}[{index}]") };
         visit(&path, step);
         step.inside(&path).into_iter().for_each(|(path, steps)| walk(&path, steps, visit));
     }
