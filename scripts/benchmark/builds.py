@@ -7,7 +7,7 @@ from pathlib import Path
 
 from systems import ROOT
 
-BASELINE = "bef69dee"
+BASELINE = "afe42d22"
 
 
 def build(workspace: Path, program: str, *options: str) -> Path:

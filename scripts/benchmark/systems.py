@@ -92,6 +92,12 @@ def black_friday() -> str:
     return re.sub(r"\n    expect: \[.*?\n    \],", "", text, flags=re.DOTALL)
 
 
+def raft_store() -> str:
+    """Without its faults, and without the setting for them that the baseline lacks."""
+    text = (ROOT / "scenarios/raft-kv.ron").read_text().replace(", retry_writes: true", "")
+    return re.sub(r"\n    faults: \[.*?\n    \],", "", text, flags=re.DOTALL)
+
+
 def each(count: int, entry: str) -> str:
     """`count` copies of `entry`, in which `#` is the number of the copy."""
     return "".join(entry.replace("#", str(number)) + ",\n" for number in range(count))

@@ -66,6 +66,9 @@ def request_cost(setup: Setup) -> None:
         ("World Cup", systems.world_cup(), ("20s", "60s")),
         ("The shop", systems.SHOP.read_text(), ("2min", "6min")),
         ("Black Friday", systems.black_friday(), ("1min", "2min")),
+        ("Imported services", systems.SHOP.with_name("imported.ron").read_text(), ("2min", "6min")),
+        ("Chaos Monkey", (systems.ROOT / "scenarios/chaos-monkey.ron").read_text(), ("2min", "4min")),
+        ("A Raft store", systems.raft_store(), ("20s", "50s")),
     ]:
         new, old = (instructions_per_request(setup, one, text, durations) for one in (setup.build, setup.baseline))
         row(name, f"{new:,}", f"{old:,}", f"{new / old:.2f}")
