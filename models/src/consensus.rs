@@ -166,6 +166,7 @@ impl ConsensusGroup {
     }
 
     /// Advances the members towards `now`, and returns the next output that the group's owner must handle.
+    #[inline(always)]
     pub(crate) fn next(&mut self, now: Time) -> Option<(MemberId, Output)> {
         self.group.next(now + AGE)
     }
@@ -314,6 +315,7 @@ impl ConsensusGroup {
 
     /// Schedules `event` for the time of the group's next internal event. Returns true if a member has just been
     /// removed, in which case its clients must switch to another member.
+    #[inline(always)]
     pub(crate) fn schedule_next_step(
         &mut self,
         cx: &mut Cx<'_, World>,

@@ -270,13 +270,22 @@ impl World {
     }
 
     /// Processes the agenda until it is empty, including items that are added meanwhile.
+    #[inline]
     pub(crate) fn drain_agenda(&mut self, cx: &mut Cx<'_, World>) {
         for _ in 0..IN_FLIGHT_MAX {
-            let Some(due) = self.agenda.pop_front().filter(|_| !cx.is_halted()) else { return };
-            match due {
-                Due::Call(call) => self.call_fast_path(cx, call),
-                Due::Joined(task, step, site, answer) => self.joined(cx, task, step, site, answer),
-                _ => self.process_agenda_item(cx, due),
+            // The item is read in place, because copying it whole costs more than the dispatch.
+            match self.agenda.front() {
+                None => return,
+                Some(_) if cx.is_halted() => return,
+                Some(&Due::Call(call)) => {
+                    self.agenda.pop_front();
+                    self.call_fast_path(cx, call);
+                }
+                Some(&Due::Joined(task, step, site, answer)) => {
+                    self.agenda.pop_front();
+                    self.joined(cx, task, step, site, answer);
+                }
+                Some(_) => self.process_agenda_item(cx),
             }
         }
         cx.halt();
@@ -285,7 +294,8 @@ impl World {
     /// Processes one agenda item. For speed, `drain_agenda` handles the two most frequent kinds without calling this
     /// large function.
     #[inline(never)]
-    fn process_agenda_item(&mut self, cx: &mut Cx<'_, World>, due: Due) {
+    fn process_agenda_item(&mut self, cx: &mut Cx<'_, World>) {
+        let Some(due) = self.agenda.pop_front() else { return };
         match due {
             Due::Admit(call, layer) => self.admit(cx, call, layer),
             Due::Call(call) => self.call_fast_path(cx, call),

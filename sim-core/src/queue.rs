@@ -190,7 +190,7 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Removes a pending event. Returns false if it has already run or been cancelled.
-    #[inline]
+    #[inline(always)]
     pub fn cancel(&mut self, handle: EventHandle) -> bool {
         let Some(Slot { time, previous, next, .. }) = self.vacate(handle.0.get()) else { return false };
         if time >= self.calendar.horizon {
@@ -200,8 +200,9 @@ impl<E: Copy> Queue<E> {
     }
 
     /// The time of the next event, or [`Time::MAX`] if there is none.
+    #[inline]
     pub fn next_at(&mut self) -> Time {
-        while let Some(key) = self.find_first(u64::MAX, &|_, _| {}) {
+        while let Some(key) = self.near.first().or_else(|| self.find_first(u64::MAX, &|_, _| {})) {
             if self.holds(key as u64) {
                 return Time::from_nanos(time_of(key));
             }

@@ -312,13 +312,12 @@ impl<J: Copy> Cgroup<J> {
         let Some(first) = self.threads.peek() else { return self.due = Time::MAX };
         let work = first.end.saturating_sub(self.clock);
         let next = if rate == self.full_rate() { duration_of(work) } else { self.slowed_duration_of(work) };
-        self.set_due(next);
+        self.set_due(rate, next);
     }
 
-    /// Sets the time of the next event, if the first job ends after `next` at the current rate.
+    /// Sets the time of the next event, if the first job ends after `next` at the current `rate`.
     #[inline(always)]
-    fn set_due(&mut self, mut next: SimDuration) {
-        let rate = self.rate;
+    fn set_due(&mut self, rate: u64, mut next: SimDuration) {
         if let Some(quota) = &self.quota
             && self.max_rate > 0
         {
@@ -345,7 +344,7 @@ impl<J: Copy> Cgroup<J> {
             self.enforce_quota();
         }
         (self.demand, self.rate, self.is_runnable) = (CORE, CORE, true);
-        self.set_due(work);
+        self.set_due(CORE, work);
         true
     }
 

@@ -1,5 +1,6 @@
 //! The caller's side of a call: passing it through its policies, sending it to a backend and handling the response.
 
+mod hinted_policies;
 mod impatience;
 mod parallel_attempts;
 mod pending_queue;
@@ -15,6 +16,7 @@ use gameday_algorithms::place::{Place, RegionId};
 use gameday_algorithms::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
 use gameday_algorithms::support::slots::ListId;
 use gameday_algorithms::support::table::Table;
+pub(super) use hinted_policies::stop_timers;
 pub(crate) use pending_queue::Queued;
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
@@ -740,32 +742,6 @@ impl Requests {
             cx.halt();
         }
         self.layers.resize(slots * self.depth, Layer::default());
-    }
-}
-
-impl CallSite {
-    /// Admits a new call without invoking its policies, which must all have a [`FastPathHint`]. Starts their timers,
-    /// and returns the number of policies.
-    #[inline(always)]
-    pub(super) fn pass_by_hints(&self, cx: &mut Cx<'_, World>, id: CallId, layers: &mut [Layer]) -> u8 {
-        let mut layer = 0;
-        for (policy, state) in self.policies.iter().zip(layers) {
-            let timer = match policy.hint {
-                FastPathHint::Wakes(after) => Some(cx.after(after, Event::Wake { call: id, layer })),
-                _ => None,
-            };
-            *state = Layer { memo: CallState::default(), timer };
-            layer += 1;
-        }
-        layer
-    }
-}
-
-/// Cancels the timers of a call that has succeeded, and whose policies all have a [`FastPathHint`].
-#[inline(always)]
-pub(super) fn stop_timers(cx: &mut Cx<'_, World>, layers: &mut [Layer]) {
-    for layer in layers {
-        stop_timer(cx, layer);
     }
 }
 

@@ -63,24 +63,31 @@ impl World {
     /// Delivers a timer to the subsystem or the component that set it.
     pub(super) fn fire_timer(&mut self, cx: &mut Cx<'_, World>, id: ComponentId, token: u64) {
         match Subsystem::ALL.get(usize::from(u16::MAX - id.0)) {
-            Some(Subsystem::Remote) => self.continue_transit(cx, token),
-            Some(Subsystem::StatefulSet) => self.queue_sync(ReplicaSetId(token as u16)),
-            Some(Subsystem::Volume) => self.wake_volume(cx, token),
-            Some(Subsystem::Connections) => self.fire_connection_timer(cx, token),
-            Some(Subsystem::Container) => self.container_timer(cx, token),
-            Some(Subsystem::SidecarCpu) => self.share_with_sidecar(cx, token),
-            Some(Subsystem::Rework) => self.push_correction(cx, token),
-            Some(Subsystem::GitOps) => self.reconcile_with_git(cx, token),
-            Some(Subsystem::ControlPlane) => self.wake_members(cx, token as usize),
-            Some(Subsystem::Quota) => self.end_quota_backoff(cx, ReplicaSetId(token as u16)),
-            Some(Subsystem::TaintEviction) => self.evict_intolerant_pods(cx, NodeId(token as u32)),
-            Some(Subsystem::Probe) => self.finish_handshake(cx, PodId::from_word(token)),
-            Some(Subsystem::HealthCheck) => self.check_health(cx, ServiceId(token as u16)),
-            Some(Subsystem::MetricLimit) => self.check_limit(cx, token),
-            Some(Subsystem::Nemesis) => self.run_nemesis(cx, token),
-            Some(Subsystem::JourneyStep) => self.end_think_time(cx, token),
-            Some(Subsystem::Patience) => self.end_patience(cx, token),
+            Some(subsystem) => self.wake_subsystem(cx, *subsystem, token),
             None => self.with_component(cx, id, |component, env| component.wake(env, token)),
+        }
+    }
+
+    #[inline(never)]
+    fn wake_subsystem(&mut self, cx: &mut Cx<'_, World>, subsystem: Subsystem, token: u64) {
+        match subsystem {
+            Subsystem::Remote => self.continue_transit(cx, token),
+            Subsystem::StatefulSet => self.queue_sync(ReplicaSetId(token as u16)),
+            Subsystem::Volume => self.wake_volume(cx, token),
+            Subsystem::Connections => self.fire_connection_timer(cx, token),
+            Subsystem::Container => self.container_timer(cx, token),
+            Subsystem::SidecarCpu => self.share_with_sidecar(cx, token),
+            Subsystem::Rework => self.push_correction(cx, token),
+            Subsystem::GitOps => self.reconcile_with_git(cx, token),
+            Subsystem::ControlPlane => self.wake_members(cx, token as usize),
+            Subsystem::Quota => self.end_quota_backoff(cx, ReplicaSetId(token as u16)),
+            Subsystem::TaintEviction => self.evict_intolerant_pods(cx, NodeId(token as u32)),
+            Subsystem::Probe => self.finish_handshake(cx, PodId::from_word(token)),
+            Subsystem::HealthCheck => self.check_health(cx, ServiceId(token as u16)),
+            Subsystem::MetricLimit => self.check_limit(cx, token),
+            Subsystem::Nemesis => self.run_nemesis(cx, token),
+            Subsystem::JourneyStep => self.end_think_time(cx, token),
+            Subsystem::Patience => self.end_patience(cx, token),
         }
     }
 }

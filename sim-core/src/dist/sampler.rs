@@ -117,6 +117,7 @@ impl Sampler {
             Kind::Constant(span) => span,
             Kind::Exponential { mean } => draw_exponential(mean, rng),
             Kind::LogNormal { mu, sigma } => draw_log_normal(mu, sigma, rng),
+            Kind::Uniform { low, width } => draw_uniform(low, width, rng),
             _ => self.draw_any(rng),
         }
     }
@@ -125,7 +126,7 @@ impl Sampler {
     fn draw_any(&self, rng: &mut impl Draw) -> SimDuration {
         let nanos = match &self.0 {
             Kind::Constant(span) => return *span,
-            Kind::Uniform { low, width } => low + width * rng.unit(),
+            Kind::Uniform { low, width } => return draw_uniform(*low, *width, rng),
             Kind::Exponential { mean } => return draw_exponential(*mean, rng),
             Kind::Normal { mean, sd } => loop {
                 // Redraw negative samples. The mean is not negative, so on average at least half of the draws are
@@ -157,6 +158,11 @@ impl Sampler {
 #[inline(always)]
 fn draw_exponential(mean: f64, rng: &mut impl Draw) -> SimDuration {
     SimDuration::from_nanos_f64(mean * exponential(rng))
+}
+
+#[inline(never)]
+fn draw_uniform(low: f64, width: f64, rng: &mut impl Draw) -> SimDuration {
+    SimDuration::from_nanos_f64(low + width * rng.unit())
 }
 
 #[inline(never)]

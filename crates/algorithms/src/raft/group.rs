@@ -423,7 +423,7 @@ impl<W: Watch> Group<W> {
 
     /// Runs the group until a member produces an output that the caller must handle, such as entries to apply. Returns
     /// `None` on reaching `end`.
-    #[inline]
+    #[inline(always)]
     pub fn next(&mut self, end: Time) -> Option<(MemberId, Output)> {
         loop {
             if let Some(output) = self.for_owner.pop_front() {
@@ -617,7 +617,7 @@ impl<W: Watch> Group<W> {
     }
 
     /// Performs the I/O that a member has asked for. Returns its write, if that takes no time.
-    #[inline(always)]
+    #[inline(never)]
     fn perform_outputs(&mut self, id: MemberId) -> Option<WriteId> {
         let mut outputs = std::mem::take(&mut self.outputs);
         if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
@@ -689,17 +689,23 @@ impl<W: Watch> Group<W> {
         host.wake = Some(self.queue.push(host.clock.when(at).max(self.now), Event::Wake(id)));
     }
 
+    #[inline(always)]
     fn send(&mut self, from: MemberId, to: MemberId, message: Message) {
         if self.connections.are_inspected {
             return self.send_on_stream(from, to, message);
         }
         if self.network.rng.chance(self.network.duplicates) {
-            self.post(from, to, message.clone());
+            self.post_duplicate(from, to, message.clone());
         }
         self.post(from, to, message);
     }
 
-    #[inline]
+    #[cold]
+    fn post_duplicate(&mut self, from: MemberId, to: MemberId, message: Message) {
+        self.post(from, to, message);
+    }
+
+    #[inline(always)]
     fn post(&mut self, from: MemberId, to: MemberId, message: Message) {
         if !self.network.cut[from.index()].contains(to) && !self.network.rng.chance(self.network.loss) {
             let arrival = self.network.arrival(self.now, from, to);

@@ -47,6 +47,7 @@ impl World {
     }
 
     /// Puts a probe to sleep if it would only repeat itself. It must just have succeeded, or be a passed startup probe.
+    /// Where probes may not sleep, it is marked as steady instead.
     pub(super) fn try_to_sleep(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8) {
         let Some(record) = self.cluster.pods.get_mut(pod) else { return };
         let is_healthy = record.ready && record.is_active() && !self.chaos.links().are_disturbed();
@@ -87,7 +88,7 @@ impl World {
 }
 
 impl Cluster {
-    /// Resumes the sleeping probes of a pod. One that is due at this instant has yet to run.
+    /// Resumes the sleeping and the steady probes of a pod. One that is due at this instant has yet to run.
     pub(in crate::cluster) fn wake_probes(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         self.idle.wake_autoscaler();
         let Some(record) = self.pods.get_mut(pod) else { return };

@@ -511,6 +511,7 @@ impl StoreState {
 
     /// Handles the members' outputs, and then retries the operations waiting at members that have learnt of a new
     /// leader.
+    #[inline(always)]
     fn catch_up(&mut self, env: &mut Env<'_, '_>) {
         loop {
             while let Some((member, output)) = self.group.next(env.now) {
@@ -570,6 +571,31 @@ impl StoreState {
             }
         }
         true
+    }
+
+    /// Handles a timer other than that of the Raft group.
+    #[inline(never)]
+    fn handle_timer(&mut self, env: &mut Env<'_, '_>, number: u64) {
+        let id = number / KINDS;
+        let kind = number % KINDS;
+        let mut transit = Transit::Arrives;
+        if (ARRIVES..=RETURNS).contains(&kind) {
+            let operation = self.operations.get_mut(&id).expect("the operation is pending");
+            operation.message = None;
+            transit = operation.transit;
+        }
+        self.catch_up(env);
+        match kind {
+            ARRIVES | RETURNS if transit != Transit::Arrives => self.handle_undelivered(env, id),
+            ARRIVES => self.arrive(env, id),
+            FORWARDED => self.forwarded(id),
+            RETURNS => self.deliver_response(env, id),
+            TIMES_OUT => self.fail(env, id, Outcome::Timeout),
+            LEASE => self.check_lease(env, id),
+            LEAVES => self.end_claim(id),
+            LIVENESS_CHECK => self.check_liveness(env.now),
+            _ => {}
+        }
     }
 
     /// Reports a liveness violation if there is still no leader by `liveness_deadline`.
@@ -632,28 +658,8 @@ impl ComponentModel for StoreState {
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         if number == MEMBERS {
             self.group.woken();
-            return self.schedule_next_step(env);
-        }
-
-        let id = number / KINDS;
-        let kind = number % KINDS;
-        let mut transit = Transit::Arrives;
-        if (ARRIVES..=RETURNS).contains(&kind) {
-            let operation = self.operations.get_mut(&id).expect("the operation is pending");
-            operation.message = None;
-            transit = operation.transit;
-        }
-        self.catch_up(env);
-        match kind {
-            ARRIVES | RETURNS if transit != Transit::Arrives => self.handle_undelivered(env, id),
-            ARRIVES => self.arrive(env, id),
-            FORWARDED => self.forwarded(id),
-            RETURNS => self.deliver_response(env, id),
-            TIMES_OUT => self.fail(env, id, Outcome::Timeout),
-            LEASE => self.check_lease(env, id),
-            LEAVES => self.end_claim(id),
-            LIVENESS_CHECK => self.check_liveness(env.now),
-            _ => {}
+        } else {
+            self.handle_timer(env, number);
         }
         self.schedule_next_step(env);
     }

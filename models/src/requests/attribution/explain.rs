@@ -118,7 +118,7 @@ impl Requests {
         if call.has_trail && !outcome.is_served() { self.trails[id.index()].first } else { None }
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn pass_to_caller(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, SimDuration)) {
         let call = &self.calls[id];
         let failure = self.first_failure(id, call, outcome);

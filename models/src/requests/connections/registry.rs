@@ -78,6 +78,12 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
+    /// Whether a task may have borrowed a pooled connection.
+    #[inline(always)]
+    pub(crate) fn has_leases(&self) -> bool {
+        !self.leases.is_unused()
+    }
+
     /// Returns the server-side connection settings of a service, or the defaults if it has none.
     pub(super) fn server_settings(&self, service: ServiceId) -> ServerConnections {
         self.servers.get(&service).map(|server| server.settings).unwrap_or_default()
@@ -246,7 +252,7 @@ impl Requests {
     /// If the call's task has borrowed a pooled connection to the called service, returns that connection.
     #[inline]
     pub(crate) fn borrowed_connection(&self, id: CallId) -> Option<ConnectionId> {
-        if self.connections.leases.is_unused() { None } else { self.find_borrowed(id) }
+        if self.connections.has_leases() { self.find_borrowed(id) } else { None }
     }
 
     fn find_borrowed(&self, id: CallId) -> Option<ConnectionId> {

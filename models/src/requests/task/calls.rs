@@ -45,13 +45,13 @@ impl World {
     }
 
     /// Makes one call of a task. `number` is its index among the calls of the endpoint.
-    #[inline(always)]
-    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
+    #[inline(never)]
+    pub(super) fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
         let call = self.begin_call(cx, id, site, number);
         self.agenda.push_back(Due::Call(call));
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn begin_call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) -> CallId {
         self.requests.make_room_for_call(cx);
         let task = &self.requests.tasks[id];

@@ -61,6 +61,34 @@ fn start(
     Start::Working
 }
 
+/// Whether the calls of a site need nothing but timers and a balancer.
+#[inline(always)]
+fn is_plain(site: &CallSite, service: &Service) -> bool {
+    site.allows_fast_path && !service.is_routed() && service.settings.proxy.is_none()
+}
+
+/// Picks the replica for the first attempt of a call.
+#[inline(always)]
+fn pick(
+    cx: &mut Cx<'_, World>,
+    (id, call): (CallId, &mut CallRecord),
+    site: &CallSite,
+    service: &mut Service,
+) -> Option<ReplicaId> {
+    service.attempts += 1;
+    let upstream = &mut service.upstreams[0];
+    let choice = Choice::new(call.key, call.from.region, &[], &mut call.rng).for_request(call.request);
+    let mut choice = choice.in_zone(call.from.zone).repeatable(true);
+    let Some(picked) = upstream.pool.pick(cx.now, &mut choice) else {
+        service.unserved += 1;
+        return None;
+    };
+
+    (call.picked, call.attempts, call.in_flight) = (Some(picked), 1, true);
+    cx.emit(Fact::Sent { service: site.service, call: id });
+    Some(upstream.replicas[picked.backend.index()])
+}
+
 impl World {
     /// Begins a workload's call and sends it, if all its policies have a [hint](gameday_algorithms::policy::FastPathHint). Returns
     /// false if it needs the general path.
@@ -71,13 +99,15 @@ impl World {
         workload: WorkloadId,
         record: &CallRecord,
     ) -> bool {
-        self.requests.make_room_for_call(cx);
-        let site = &self.requests.plan.sites[record.site];
-        if !self.is_plain(site) {
+        let World { requests, servers, chaos, .. } = self;
+        requests.make_room_for_call(cx);
+        let site = &requests.plan.sites[record.site];
+        let service = &mut servers[site.service];
+        if !is_plain(site, service) || chaos.links().are_disturbed() {
             return false;
         }
 
-        let id = self.requests.calls.insert_with(|| *record);
+        let (id, call) = requests.calls.insert_and_get(|| *record);
         let client = Some((workload, record.from.region));
         let number = record.seed.number();
         cx.emit(Fact::Called {
@@ -88,54 +118,31 @@ impl World {
             parent: None,
             number,
         });
-        self.send_first_attempt(cx, id);
+        call.open = site.pass_by_hints(cx, id, &mut requests.layers, requests.depth);
+        match pick(cx, (id, call), site, service) {
+            Some(replica) => self.dispatch(cx, id, replica),
+            None => self.settle(cx, id, Outcome::NoBackend),
+        }
         true
     }
 
     /// Sends the first attempt of a task's call, if all its policies have a hint. Otherwise [admits](World::admit) it.
     #[inline(never)]
     pub(crate) fn call_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
-        let Some(call) = self.requests.calls.get(id) else { return };
-        let site = &self.requests.plan.sites[call.site];
-        let is_plain = self.is_plain(site) && !site.has_egress && self.requests.borrowed_connection(id).is_none();
-        if is_plain && self.fast_path {
-            self.send_first_attempt(cx, id);
-        } else {
-            self.admit(cx, id, 0);
-        }
-    }
-
-    /// Whether the calls of a site need nothing but timers and a balancer.
-    #[inline(always)]
-    fn is_plain(&self, site: &CallSite) -> bool {
-        let service = &self.servers[site.service];
-        site.allows_fast_path
-            && !self.chaos.links().are_disturbed()
-            && !service.is_routed()
-            && service.settings.proxy.is_none()
-    }
-
-    #[inline(always)]
-    fn send_first_attempt(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
-        let World { requests, servers, .. } = self;
-        let call = &mut requests.calls[id];
+        let World { requests, servers, chaos, .. } = self;
+        let Some(call) = requests.calls.get_mut(id) else { return };
         let site = &requests.plan.sites[call.site];
         let service = &mut servers[site.service];
-        call.open = site.pass_by_hints(cx, id, &mut requests.layers[id.index() * requests.depth..]);
+        let may_be_diverted = site.has_egress || requests.connections.has_leases() || chaos.links().are_disturbed();
+        if !self.fast_path || may_be_diverted || !is_plain(site, service) {
+            return self.admit(cx, id, 0);
+        }
 
-        service.attempts += 1;
-        let upstream = &mut service.upstreams[0];
-        let choice = Choice::new(call.key, call.from.region, &[], &mut call.rng).for_request(call.request);
-        let mut choice = choice.in_zone(call.from.zone).repeatable(true);
-        let Some(picked) = upstream.pool.pick(cx.now, &mut choice) else {
-            service.unserved += 1;
-            return self.settle(cx, id, Outcome::NoBackend);
-        };
-
-        (call.picked, call.attempts, call.in_flight) = (Some(picked), 1, true);
-        cx.emit(Fact::Sent { service: site.service, call: id });
-        let replica = upstream.replicas[picked.backend.index()];
-        self.dispatch(cx, id, replica);
+        call.open = site.pass_by_hints(cx, id, &mut requests.layers, requests.depth);
+        match pick(cx, (id, call), site, service) {
+            Some(replica) => self.dispatch(cx, id, replica),
+            None => self.settle(cx, id, Outcome::NoBackend),
+        }
     }
 
     /// Sends an attempt to a replica in the same region, if the latency is constant. Returns false if it needs the
@@ -202,6 +209,7 @@ impl World {
         if !replica.allows_fast_path() || chaos.links().are_disturbed() || matches!(transit, Transit::Random) {
             return false;
         }
+        // No connection slot needs returning, because a replica with a connection limit has no fast path.
         requests.tasks.remove(id);
         if own_core {
             replica.working.fall(now);
@@ -267,7 +275,10 @@ impl World {
         if !site.allows_fast_path || service.watches_ends() || call.forks > 0 || call.blame != Blame::None {
             return None;
         }
-        stop_timers(cx, &mut requests.layers[id.index() * requests.depth..][..usize::from(call.open)]);
+        let first = id.index() * requests.depth;
+        if call.open > 0 {
+            stop_timers(cx, &mut requests.layers[first..first + usize::from(call.open)]);
+        }
         requests.tried.remove(call.tried);
         let outcome = Outcome::Ok;
         if let Some(picked) = call.picked {

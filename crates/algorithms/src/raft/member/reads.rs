@@ -58,8 +58,13 @@ impl Member {
 
     /// Records the latest heartbeat round that a quorum has acknowledged, and confirms the reads waiting for it.
     fn confirm(&mut self, cx: &mut Cx<'_>) {
-        let heard = self.configuration().reached_by_quorum(|id| self.peers[id.index()].round);
-        self.quorum_round = self.quorum_round.max(heard);
+        // Only one response of a round completes a majority, and counting is cheaper than finding the median.
+        let round = |id: MemberId| self.peers[id.index()].round;
+        let voters = self.configuration().voters;
+        if 2 * voters.iter().filter(|id| round(*id) > self.quorum_round).count() > voters.len() {
+            self.quorum_round = self.quorum_round.max(self.configuration().reached_by_quorum(round));
+        }
+
         let confirmed = match self.has(Mutant::ReadQuorum) {
             true => self.round_below_quorum(),
             false => self.quorum_round.number,
