@@ -134,7 +134,7 @@ fn a_rare_long_branch_that_may_fail_is_no_pass() {
         );
         let check = r#"expect=[(metric: "users.journeys.lost_share", below: "2%")]"#;
         let results = run_with(SHOP, &[check, &steps, &format!("services.bank.error_rate={errors}")]);
-        assert_eq!(results.verdict(), verdict, "{think}");
+        assert_eq!(results.checks[0].verdict, verdict, "{think}");
     }
 }
 
