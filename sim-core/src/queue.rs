@@ -5,6 +5,9 @@
 //! keys, from which they are popped. A key packs an event's time, sequence number and slot index into 128 bits, so
 //! ordering takes one comparison.
 //!
+//! A distant event is only stored in its slot, until a sweep of the slots adds it to the calendar. Most timeouts are
+//! cancelled before that.
+//!
 //! The calendar adapts to the number and the rate of events. That affects only the speed, never the order.
 //!
 //! To bound memory use, the queue [halts](Queue::halt) when too many events are pending, and its owner ends the run.
@@ -34,6 +37,8 @@ const VACANT: u64 = 0;
 /// schedule more.
 const PENDING_MAX: usize = SLOTS_MAX / 4;
 const BUCKETS_MIN: usize = if cfg!(test) { 8 } else { 1_024 };
+/// A sweep fills this many buckets for each slot that it reads.
+const SWEPT_PER_SLOT: u64 = 4;
 /// The base-2 logarithm of the initial bucket width in nanoseconds, which makes buckets about a millisecond wide.
 const FIRST_SHIFT: u32 = 20;
 
@@ -65,6 +70,8 @@ pub struct Queue<E> {
     /// reaches the front.
     near: Near,
     calendar: Calendar,
+    /// The events from this time on are not in the calendar yet. It is never before the calendar's horizon.
+    distant: u64,
     tuning: Tuning,
     /// A buffer for the events that are passed to a [`Preload`].
     upcoming: Vec<E>,
@@ -104,6 +111,7 @@ impl<E> Default for Queue<E> {
             pending: 0,
             near: Near::default(),
             calendar: Calendar::new(BUCKETS_MIN, FIRST_SHIFT),
+            distant: 0,
             tuning: Tuning { since: 0, pops_left: BUCKETS_MIN, scanned: 0 },
             upcoming: Vec::new(),
             halted: false,
@@ -163,7 +171,7 @@ impl<E: Copy> Queue<E> {
         (slot.stamp, slot.time, slot.event) = (stamp.get(), time, event);
         if time < self.calendar.horizon {
             self.push_near(key(time, stamp.get()));
-        } else {
+        } else if time < self.distant {
             self.calendar.link(slots, index, time);
         }
         EventHandle(stamp)
@@ -193,7 +201,7 @@ impl<E: Copy> Queue<E> {
     #[inline(always)]
     pub fn cancel(&mut self, handle: EventHandle) -> bool {
         let Some(Slot { time, previous, next, .. }) = self.vacate(handle.0.get()) else { return false };
-        if time >= self.calendar.horizon {
+        if time < self.distant && time >= self.calendar.horizon {
             self.calendar.unlink(&mut self.slots, time, previous, next);
         }
         true
@@ -253,6 +261,9 @@ impl<E: Copy> Queue<E> {
             }
             if self.tuning.scanned > 2 * self.calendar.buckets() {
                 self.tune(self.calendar.horizon, end);
+            }
+            if self.distant - self.calendar.horizon < self.calendar.window() {
+                self.sweep();
             }
             self.tuning.scanned += self.calendar.advance(&mut self.slots, &mut self.near);
             if self.calendar.is_large() {
@@ -332,9 +343,21 @@ impl<E: Copy> Queue<E> {
         let buckets = (2 * self.slots.len()).next_power_of_two().max(BUCKETS_MIN);
         self.calendar.reset(buckets, shift, times.fold(latest, u64::min));
         self.near.clear();
+        self.distant = self.calendar.horizon;
+        self.sweep();
+    }
+
+    /// Adds the next distant events to the calendar. It looks further ahead if there are more slots, so that sweeping
+    /// takes amortised constant time.
+    #[cold]
+    fn sweep(&mut self) {
+        let ahead = (SWEPT_PER_SLOT * self.slots.len() as u64).saturating_mul(1 << self.calendar.shift);
+        let from = self.distant;
+        self.distant = from.saturating_add(ahead.max(self.calendar.window()));
+
         for index in 0..self.slots.len() {
             let Slot { stamp, time, .. } = self.slots[index];
-            if stamp != VACANT {
+            if stamp != VACANT && (from..self.distant).contains(&time) {
                 self.calendar.link(&mut self.slots, index as u32, time);
             }
         }

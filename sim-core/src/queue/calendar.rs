@@ -29,7 +29,7 @@ pub(super) struct Calendar {
     buckets: Vec<u32>,
     /// The base-2 logarithm of a bucket's width in nanoseconds.
     pub(super) shift: u32,
-    /// The calendar holds exactly the pending events that are due at or after this time.
+    /// The calendar holds only events that are due at or after this time.
     pub(super) horizon: u64,
 }
 
