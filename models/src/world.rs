@@ -429,7 +429,7 @@ impl sim::World for World {
             Event::Reach(task) => self.reach(cx, task),
             Event::Step(task) => self.step(cx, task),
             Event::Share(replica) => self.share(cx, replica),
-            Event::Reply { call, attempt, outcome } => self.reply(cx, call, attempt, outcome),
+            Event::Reply { call, attempt, outcome } => self.deliver_reply(cx, call, attempt, outcome, true),
             Event::Wake { call, layer } => self.wake(cx, call, layer),
             Event::Resume { call, layer } => self.resume(cx, call, layer),
             Event::Sample => self.sample(cx),

@@ -328,10 +328,23 @@ impl World {
     /// Delivers the outcome of an attempt to its call, unless the call has stopped waiting for that attempt.
     #[inline(always)]
     pub(crate) fn reply(&mut self, cx: &mut Cx<'_, World>, id: CallId, attempt: u32, outcome: Outcome) {
+        self.deliver_reply(cx, id, attempt, outcome, false);
+    }
+
+    /// Like [`World::reply`]. With `is_last`, nothing but the agenda follows in this event.
+    #[inline(always)]
+    pub(crate) fn deliver_reply(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: CallId,
+        attempt: u32,
+        outcome: Outcome,
+        is_last: bool,
+    ) {
         if !self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt)) {
             return self.forget_attempt(cx.now, id, attempt);
         }
-        if !(outcome == Outcome::Ok && self.fast_path && self.settle_fast_path(cx, id)) {
+        if !(outcome == Outcome::Ok && self.fast_path && self.settle_fast_path(cx, id, is_last)) {
             self.reply_general(cx, id, outcome);
         }
     }

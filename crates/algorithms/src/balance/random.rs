@@ -7,7 +7,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings};
 
 /// Weighted random: picks a replica with probability proportional to its weight.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -21,6 +21,10 @@ impl Settings for Random {
 }
 
 impl Balance for Random {
+    fn follows(&self) -> Follows {
+        Follows::Connections
+    }
+
     fn pick(&mut self, _: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         backends.draw_weighted(choice)
     }

@@ -8,7 +8,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 
-use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
+use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings};
 
 /// Round robin: picks each replica in turn and ignores weights.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -30,6 +30,10 @@ struct Turns {
 }
 
 impl Balance for Turns {
+    fn follows(&self) -> Follows {
+        Follows::Connections
+    }
+
     fn pick(&mut self, _: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         let open = backends.open_ids();
         for _ in 0..open.len() {

@@ -121,6 +121,20 @@ impl Requests {
     #[inline(always)]
     fn pass_to_caller(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, SimDuration)) {
         let call = &self.calls[id];
+        if call.has_trail || self.tasks[to].has_fallen_back() {
+            return self.pass_trail_to_caller(now, id, to, (outcome, latency));
+        }
+
+        // Nothing has delayed this call, and it has made none of its own.
+        let work = Some((latency, self.at_callee(call, Kind::LongWork).into()));
+        if let Some(trail) = self.trail_of_task(to) {
+            (trail.downstream_delay, trail.longest) = (None, trail.longest.max(work));
+        }
+    }
+
+    #[inline(never)]
+    fn pass_trail_to_caller(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, SimDuration)) {
+        let call = &self.calls[id];
         let failure = self.first_failure(id, call, outcome);
         let own = failure.map(|cause| (latency, cause)).or_else(|| self.largest_delay(now, id, call));
         let is_explained = own.is_some_and(|(lost, _)| lost >= latency / MAX_LATENCY_RATIO);

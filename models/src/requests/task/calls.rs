@@ -46,13 +46,13 @@ impl World {
 
     /// Makes one call of a task. `number` is its index among the calls of the endpoint.
     #[inline(never)]
-    pub(super) fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
+    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
         let call = self.begin_call(cx, id, site, number);
         self.agenda.push_back(Due::Call(call));
     }
 
     #[inline(always)]
-    fn begin_call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) -> CallId {
+    pub(super) fn begin_call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) -> CallId {
         self.requests.make_room_for_call(cx);
         let task = &self.requests.tasks[id];
         let target = &self.requests.plan.sites[site];
@@ -145,7 +145,8 @@ impl World {
 
     /// Handles the end of a downstream call, and continues the task if it has enough responses.
     ///
-    /// Calls whose responses are no longer needed are not cancelled, and run to completion.
+    /// Calls whose responses are no longer needed are not cancelled, and run to completion. Nothing but the
+    /// agenda may follow this function in its event.
     #[inline(never)]
     pub(crate) fn joined(
         &mut self,
@@ -177,7 +178,7 @@ impl World {
                 if join.tried > 0 && matches!(wanted, Wanted::Fallback { .. }) {
                     self.requests.degrade(id, DegradedAt::Fallback(SiteId(join.first_failed)));
                 }
-                self.run(cx, id);
+                self.run_last(cx, id);
             }
             JoinResult::Failed => {
                 task.join.pending = 0;

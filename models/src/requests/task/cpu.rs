@@ -66,7 +66,7 @@ impl World {
         match job {
             Some(Job::Task(id)) => {
                 self.requests.tasks[id].at += 1;
-                self.run(cx, id);
+                self.run_last(cx, id);
             }
             Some(Job::Startup { is_last: true }) => {
                 // Start listening only if the container is still running, and is not being stopped.

@@ -6,15 +6,16 @@
 //! same order.
 
 use gameday_algorithms::balance::{Choice, Settled};
-use gameday_algorithms::ids::{CallId, ReplicaId, TaskId, WorkloadId};
+use gameday_algorithms::ids::{CallId, ReplicaId, SiteId, TaskId, WorkloadId};
 use gameday_algorithms::outcome::Outcome;
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::TaskRecord;
+use super::responses::JoinState;
 use crate::cpu::CgroupId;
 use crate::requests::call::{Blame, CallRecord, Origin, stop_timers};
-use crate::requests::plan::{CallSite, Op, Position};
+use crate::requests::plan::{CallSite, Op, Position, Wanted};
 use crate::service::{Replica, Service};
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 
@@ -126,6 +127,37 @@ impl World {
         true
     }
 
+    /// Whether an item that joined the agenda now would be the next to run.
+    #[inline(always)]
+    fn may_skip_agenda(&self, cx: &Cx<'_, World>) -> bool {
+        self.fast_path && self.agenda.is_empty() && !cx.is_halted()
+    }
+
+    /// [Runs](World::run) a task where nothing but the agenda follows in this event. A single call is then sent at once.
+    #[inline(always)]
+    pub(super) fn run_last(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+        match self.requests.plan.ops[self.requests.tasks[id].at as usize] {
+            Op::End => {
+                self.requests.note_running(cx.now, id);
+                self.respond(cx, id);
+            }
+            Op::Call { ref sites, wanted: Wanted::Successes(1), before }
+                if sites.len() == 1 && self.may_skip_agenda(cx) =>
+            {
+                self.call_at_once(cx, id, sites[0], before);
+            }
+            _ => self.run(cx, id),
+        }
+    }
+
+    #[inline(never)]
+    fn call_at_once(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u32) {
+        self.requests.note_running(cx.now, id);
+        self.requests.tasks[id].join = JoinState::new(1, 1);
+        let call = self.begin_call(cx, id, site, number.into());
+        self.call_fast_path(cx, call);
+    }
+
     /// Sends the first attempt of a task's call, if all its policies have a hint. Otherwise [admits](World::admit) it.
     #[inline(never)]
     pub(crate) fn call_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
@@ -222,7 +254,7 @@ impl World {
             self.forget_attempt(now, call, attempt);
         } else if let Transit::Fixed(delay) = transit {
             cx.after(delay, Event::Reply { call, attempt, outcome: Outcome::Ok });
-        } else if !self.settle_fast_path(cx, call) {
+        } else if !self.settle_fast_path(cx, call, false) {
             self.reply_general(cx, call, Outcome::Ok);
         }
         if others_wait {
@@ -232,12 +264,20 @@ impl World {
     }
 
     /// Completes a successful call on the fast path. Returns false if a policy, a release or a proxy must observe the
-    /// response, which requires the general path.
+    /// response, which requires the general path. With `is_last`, nothing but the agenda follows in this event.
     #[inline(always)]
-    pub(crate) fn settle_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
+    pub(crate) fn settle_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId, is_last: bool) -> bool {
         match self.requests.calls[id].origin {
             Origin::Workload(workload) => self.settle_request(cx, id, workload),
-            Origin::Task(task, step) => self.settle_downstream_call(cx, id, task, step),
+            Origin::Task(task, step) => {
+                let Some((site, confidence)) = self.settle_downstream_call(cx, id, task, step) else { return false };
+                if is_last && self.may_skip_agenda(cx) {
+                    self.joined(cx, task, step, site, (Outcome::Ok, confidence));
+                } else {
+                    self.agenda.push_back(Due::Joined(task, step, site, (Outcome::Ok, confidence)));
+                }
+                true
+            }
             _ => false,
         }
     }
@@ -255,13 +295,18 @@ impl World {
         true
     }
 
+    /// Returns the call's site and the confidence of its response.
     #[inline(never)]
-    fn settle_downstream_call(&mut self, cx: &mut Cx<'_, World>, id: CallId, task: TaskId, step: Position) -> bool {
-        let Some((call, _)) = self.succeed(cx, id, Origin::Task(task, step)) else { return false };
-        let joined = Due::Joined(task, step, call.site, (Outcome::Ok, call.confidence));
+    fn settle_downstream_call(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: CallId,
+        task: TaskId,
+        step: Position,
+    ) -> Option<(SiteId, u8)> {
+        let (&CallRecord { site, confidence, .. }, _) = self.succeed(cx, id, Origin::Task(task, step))?;
         self.requests.calls.remove(id);
-        self.agenda.push_back(joined);
-        true
+        Some((site, confidence))
     }
 
     /// Releases a successful call's timers and backend, and reports the success. Returns the call, which the caller

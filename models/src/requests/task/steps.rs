@@ -6,7 +6,6 @@ use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng};
 
 use super::TaskRecord;
-use super::responses::JoinState;
 use crate::requests::Requests;
 use crate::requests::attribution::Kind;
 use crate::requests::call::{CallRecord, Origin};
@@ -25,10 +24,6 @@ impl World {
             match self.requests.plan.ops[task.at as usize] {
                 Op::Work(_) | Op::RecordedWork => return self.start_work(cx, id),
                 Op::Sleep(_) => return self.sleep(cx, id),
-                Op::Call { ref sites, wanted: Wanted::Successes(needed), before } if sites.len() == 1 => {
-                    task.join = JoinState::new(1, needed);
-                    return self.call(cx, id, sites[0], before.into());
-                }
                 Op::Call { wanted: Wanted::Successes(needed) | Wanted::Majority { enough: needed, .. }, .. } => {
                     return self.call_out(cx, id, needed);
                 }
@@ -83,7 +78,7 @@ impl World {
             replica.working.fall(cx.now);
             service.levels.working.fall(cx.now);
         }
-        self.run(cx, id);
+        self.run_last(cx, id);
     }
 
     #[inline(never)]
@@ -133,7 +128,7 @@ impl World {
     /// Ends a task that has run all its steps. The response can still be an error, because of the replica's error rate
     /// or a fault.
     #[inline(never)]
-    fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+    pub(super) fn respond(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if !(self.fast_path && self.finish_fast_path(cx, id, false)) {
             self.respond_general(cx, id);
         }
