@@ -101,7 +101,7 @@ impl Servers {
     }
 
     /// Starts a thread in a cgroup. The caller must then collect the tasks that this slows down, with `pop_delayed`.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn start_job(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId, job: Job, work: SimDuration) {
         self.cpus.start(cx.now, cgroup, job, work);
         self.reschedule(cx, cgroup);
@@ -128,7 +128,7 @@ impl Servers {
         work: SimDuration,
     ) -> bool {
         let replica = &mut self.replicas[id];
-        let Some(cgroup) = replica.cgroup else { return false };
+        let Some(cgroup) = replica.cgroup.filter(|_| replica.working.value() == 0) else { return false };
         let has_started = self.cpus.start_alone(cx, cgroup, job, work);
         if has_started {
             replica.set_usage(cx.now, &mut self.services[replica.service].levels.working, (1, 0));
@@ -140,14 +140,15 @@ impl Servers {
     #[inline(always)]
     pub(crate) fn finish_job_alone(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
         let replica = &mut self.replicas[id];
-        let job = self.cpus.finish_alone(cx, replica.cgroup?)?;
+        let cgroup = replica.cgroup.filter(|_| replica.working.value() == 1)?;
+        let job = self.cpus.finish_alone(cx, cgroup)?;
         replica.set_usage(cx.now, &mut self.services[replica.service].levels.working, (0, 0));
         Some(job)
     }
 
     /// Handles the CPU timer of a replica's node, and returns the replica's job that has finished, if any. The caller
     /// must then collect the slowed tasks with `pop_delayed`.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn finish_job(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) -> Option<Job> {
         let cgroup = self.replicas[id].cgroup.expect("only a control group with threads sets a CPU timer");
         let (due, job) = self.cpus.finish(cx.now, cgroup);

@@ -61,7 +61,7 @@ impl World {
     #[inline(never)]
     pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) {
         let alone = if self.fast_path { self.servers.finish_job_alone(cx, replica_id) } else { None };
-        let job = alone.or_else(|| self.servers.finish_job(cx, replica_id));
+        let job = if alone.is_some() { alone } else { self.servers.finish_job(cx, replica_id) };
         self.note_delayed_threads();
         match job {
             Some(Job::Task(id)) => {
