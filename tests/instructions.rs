@@ -19,13 +19,13 @@ mod paths;
 /// For each benchmark scenario: its name, its two run durations in milliseconds, and the baseline instructions per
 /// request.
 const RECORDED: [(&str, [u64; 2], u64); 7] = [
-    ("fleet", [100, 300], 2_000),
+    ("fleet", [100, 300], 1_960),
     ("fleet-guarded", [100, 300], 3_730),
-    ("fleet-apart", [100, 300], 2_490),
-    ("fleet-limited", [100, 300], 2_950),
-    ("worldcup98", [20_000, 60_000], 2_440),
-    ("shop", [120_000, 240_000], 25_800),
-    ("imported", [60_000, 180_000], 21_600),
+    ("fleet-apart", [100, 300], 2_435),
+    ("fleet-limited", [100, 300], 2_940),
+    ("worldcup98", [20_000, 60_000], 2_430),
+    ("shop", [120_000, 240_000], 22_000),
+    ("imported", [60_000, 180_000], 17_600),
 ];
 
 /// An increase of more than this percentage fails the test.
