@@ -87,8 +87,8 @@ fn a_script_that_nests_values_deeply_exits_with_code_3() {
         ("loop { state.all = [state]; } sample()", "a variable is nested more than 1000 deep"),
         ("state.before = state; sample()", "`state` is nested more than 100 deep"),
         ("state.all = if first { [] } else { [state.all] }; sample()", "`state` is nested more than 100 deep"),
-        // One evaluation builds a value that is 5,000 levels deep, and then copies, compares and prints it.
-        ("let x = 0; for i in 0..500 { x = [[[[[[[[[[x]]]]]]]]]]; } if x == x { throw `${x}` } 0", "more than 10000"),
+        // One evaluation would build a value that is 5,000 levels deep, and then copy, compare and print it.
+        ("let x = 0; for i in 0..500 { x = [[[[[[[[[[x]]]]]]]]]]; } if x == x { throw `${x}` } 0", "1000 deep"),
     ] {
         scratch.write("rule.rhai", code);
         let (exit, output) = scratch.code_and_output(&["run", "web.ron", "--reps", "1", "--set", set]);
