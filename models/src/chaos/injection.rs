@@ -235,7 +235,9 @@ impl World {
         if self.chaos.faults[id].people.is_none() {
             self.note_victims(&injection, hits);
         }
+        let leaders = self.deciding_leaders(cx, &injection, named);
         disruption.inject(self, cx, &mut injection);
+        self.note_leaders(&injection, &leaders);
         self.chaos.faults[id].disruption = disruption;
         if !at_once {
             if let Some(lasts) = injection.lasts {

@@ -133,9 +133,6 @@ impl World {
             victims.extend(target.draw(members.to_vec(), None, |(_, member)| u64::from(member.0), rng));
         }
         self.note_draw(id, &candidates, &victims, |_, (group, member)| vec![VictimKind::Follower(group, member)]);
-        if choice == MemberChoice::Leader {
-            self.note_leaders(id, &victims);
-        }
         victims
     }
 }

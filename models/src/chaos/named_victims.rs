@@ -18,6 +18,8 @@ use crate::world::World;
 pub(super) struct NamedVictims {
     pub(super) victims: BTreeSet<VictimId>,
     pub(super) senders: Option<Vec<GroupMember>>,
+    /// Whether the nemesis has asked for a role.
+    pub(super) knows_roles: bool,
 }
 
 /// The Raft members among `victims`, in ascending order.
@@ -116,7 +118,7 @@ impl World {
         if !knows_roles {
             self.note_members_by_place(id, &members(&victims));
         }
-        self.apply_fault_to(cx, id, Some(&NamedVictims { victims, senders }));
+        self.apply_fault_to(cx, id, Some(&NamedVictims { victims, senders, knows_roles }));
     }
 
     fn describe_pod(&self, now: Time, id: PodId) -> Victim {

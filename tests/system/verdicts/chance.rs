@@ -286,20 +286,45 @@ fn counts_and_maxima_must_hold_in_every_replication() {
 }
 
 #[test]
-fn a_fault_on_the_leader_must_hit_each_member_that_can_lead() {
-    let store = STORE.replace("LoseMembers", "Pause").replace("zone: 1", "member: Leader");
-    let fields = |replicas: u32, slo: &str| {
-        format!(r#"services: {{ "app": (replicas: {replicas}) }}, expect: [(slo: "users", good: "{slo}")]"#)
+fn a_fault_by_role_must_meet_each_member_that_can_lead() {
+    let fields = |fault: &str, replicas: u32, slo: &str| {
+        format!(
+            r#"services: {{ "app": (replicas: {replicas}) }}, expect: [(slo: "users", good: "{slo}")],
+            faults: Replace([(what: Pause, {fault}, lasts: "20s")])"#
+        )
     };
+    let script = |victim: &str| {
+        format!(r#"target: (component: "kv"), when: Script(code: "if now == 20 {{ inject({victim}) }}")"#)
+    };
+    let leader = r#"target: (component: "kv", member: Leader), when: At("20s")"#;
 
-    // The only replica loses a third of its requests if its nearest member leads, and few otherwise.
-    let scratch = extend(&store, &fields(1, "90%"));
-    for seed in 1..=6 {
-        assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "as the leader");
+    // The only replica loses a third of its requests if its nearest member is paused, and few otherwise.
+    for fault in [
+        leader,
+        r#"target: (component: "kv", count: 1), when: At("20s")"#,
+        &script("leader()"),
+        &script("targets().filter(|member| !member.is_leader)[0]"),
+    ] {
+        let scratch = extend(STORE, &fields(fault, 1, "90%"));
+        for seed in 1..=6 {
+            assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "as the leader");
+        }
     }
 
     // With a replica in each zone, any leader costs a ninth of the requests.
-    extend(&store, &fields(3, "70%")).expect(0, "test s.ron");
+    extend(STORE, &fields(leader, 3, "70%")).expect(0, "test s.ron");
+}
+
+#[test]
+fn a_stopped_leader_is_a_draw_only_among_several_regions() {
+    let store = STORE.replace(", zone: 1", "");
+    let check = r#"expect: [(slo: "users", good: "70%")]"#;
+    extend(&store, check).expect(0, RUN);
+
+    let regions =
+        r#""eu": (city: "frankfurt", zones: 1), "uk": (city: "london", zones: 1), "fr": (city: "paris", zones: 1)"#;
+    let store = store.replace(r#""eu": (zones: 3)"#, regions);
+    assert_says(&extend(&store, check), 99, RUN, "as the leader");
 }
 
 #[test]
