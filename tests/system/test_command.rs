@@ -114,7 +114,7 @@ fn a_snapshot_shows_verdicts_first_and_only_what_exceeds_the_tolerance() {
     insta::assert_snapshot!(scratch.read("snapshots/days@a@slow.test.snap"));
     scratch.replace("web.ron", r#"mean: "20ms""#, r#"mean: "20.4ms""#);
     scratch.expect(0, "test");
-    scratch.expect(4, "test --tolerance 1%");
+    assert!(scratch.expect(4, "test --tolerance 1%").contains("accept them with `gameday test --update`"));
     scratch.replace("web.ron", "20.4ms", "30ms");
     scratch.replace("web.ron", "99%", "9%");
     insta::assert_snapshot!(scratch.expect(4, "test --quiet --filter a::calm"));
@@ -132,6 +132,16 @@ fn a_snapshot_shows_verdicts_first_and_only_what_exceeds_the_tolerance() {
     assert_eq!(scratch.files("snapshots").len(), 4);
     std::fs::remove_file(scratch.0.join("days.ron")).unwrap();
     assert!(scratch.expect(4, "test").contains("4 with a changed snapshot"));
+}
+
+#[test]
+fn a_missed_check_does_not_suggest_an_update() {
+    let scratch = project("missed-check");
+    scratch.expect(0, "test --update");
+    scratch.replace("web.ron", r#"mean: "20ms""#, r#"mean: "20s""#);
+
+    let output = scratch.expect(99, "test --filter a::calm");
+    assert!(!output.contains("--update"), "{output}");
 }
 
 #[test]

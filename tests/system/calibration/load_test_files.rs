@@ -111,9 +111,9 @@ fn requests_are_replayed_at_their_recorded_times() {
         }
     }
 
-    // Random arrivals at this rate would often queue.
-    scratch.write("sparse.jtl", &rounds(300, 1_300, 1));
-    assert_eq!(verify(&scratch, "sparse.jtl", 1)[0]["verdict"], "pass");
+    // Four in five random arrivals at this rate would queue.
+    scratch.write("even.jtl", &rounds(300, 250, 1));
+    assert_eq!(verify(&scratch, "even.jtl", 1)[0]["verdict"], "pass");
 }
 
 #[test]
