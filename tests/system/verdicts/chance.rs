@@ -324,6 +324,7 @@ fn a_stopped_leader_is_a_draw_only_among_several_regions() {
     let regions =
         r#""eu": (city: "frankfurt", zones: 1), "uk": (city: "london", zones: 1), "fr": (city: "paris", zones: 1)"#;
     let store = store.replace(r#""eu": (zones: 3)"#, regions);
+    let store = store.replace("Store()", r#"Store(group: (regions: ["eu", "uk", "fr"]))"#);
     assert_says(&extend(&store, check), 99, RUN, "as the leader");
 }
 
