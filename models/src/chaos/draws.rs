@@ -9,11 +9,7 @@ use gameday_algorithms::ids::{ConsensusGroupId, FaultId, PodId, ReplicaSetId, Se
 use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
 use gameday_algorithms::raft::MemberId;
 use sim_core::Time;
-use sim_core::sim::Cx;
 
-use super::member_choice::MemberChoice;
-use super::named_victims::NamedVictims;
-use super::{Fault, Hits, Injection};
 use crate::consensus::GroupMember;
 use crate::world::World;
 
@@ -32,7 +28,7 @@ pub enum VictimKind {
     Leader(ConsensusGroupId),
     /// A follower in a Raft group. Followers differ, because each client uses its nearest member.
     Follower(ConsensusGroupId, MemberId),
-    /// Members of a Raft group that were selected by role while this one led. Leaders differ as followers do.
+    /// Whatever is selected by role while this member leads its Raft group. Leaders differ as followers do.
     Elected(ConsensusGroupId, MemberId),
     /// A whole zone.
     Zone(RegionId, ZoneId),
@@ -104,66 +100,6 @@ impl World {
             let draws = self.chaos.draws.entry(fault).or_default();
             draws.avoidable.insert(kind);
             *draws.hits.entry(kind).or_default() += u64::from(is_hit);
-        }
-    }
-
-    /// The leaders of the stores in which an election has decided which members an injection hits.
-    pub(super) fn deciding_leaders(
-        &mut self,
-        cx: &mut Cx<'_, World>,
-        injection: &Injection,
-        named: Option<&NamedVictims>,
-    ) -> Vec<GroupMember> {
-        let id = injection.fault();
-        let Fault { hits, ref schedule, .. } = self.chaos.faults[id];
-        let choice = self.chaos.member_choices.get(&id).copied();
-
-        let are_victims_by_role = match (named, choice) {
-            _ if injection.members.is_empty() || !injection.is_outside_pods || hits == Hits::Seats => false,
-            (Some(named), _) => named.knows_roles,
-            (None, Some(choice)) => choice == MemberChoice::Leader,
-            // Without a choice, a fault takes the leader first.
-            (None, None) => {
-                !schedule.is_per_candidate()
-                    && injection.members.len() < self.first_members(cx, injection.target(), hits, usize::MAX).len()
-            }
-        };
-        let are_senders_by_role = self.chaos.sender_choices.get(&id) == Some(&MemberChoice::Leader)
-            || named.is_some_and(|named| named.knows_roles);
-
-        let mut stores = BTreeSet::new();
-        if are_victims_by_role {
-            stores.extend(injection.members.iter().map(|member| member.0));
-        }
-        if are_senders_by_role {
-            stores.extend(injection.senders.iter().flatten().map(|member| member.0));
-        }
-        stores.retain(|group| matches!(group, ConsensusGroupId::Component(_)));
-
-        stores.into_iter().filter_map(|group| Some((group, self.consensus_group(group).latest_leader()?))).collect()
-    }
-
-    /// Records the `leaders` that decided the victims of an injection, and so which clients lose their nearest member.
-    /// Call it after the injection is applied.
-    pub(super) fn note_leaders(&mut self, injection: &Injection, leaders: &[GroupMember]) {
-        let is_action = self.chaos.faults[injection.fault()].people.is_some();
-
-        for &(id, leader) in leaders {
-            let group = self.consensus_group(id);
-            let members = Vec::from_iter(group.ids());
-
-            // Clients leave a stopped member at once. Within one region, the next member serves them as well.
-            let mut victims = injection.members.iter().filter(|victim| victim.0 == id);
-            let are_stopped = is_action || victims.all(|victim| !group.is_up(victim.1));
-            let is_in_one_region =
-                members.iter().all(|member| group.place(*member).region == group.place(leader).region);
-            if members.len() == 1 || are_stopped && is_in_one_region && injection.senders.is_none() {
-                continue;
-            }
-
-            let draws = self.chaos.draws.entry(injection.fault()).or_default();
-            draws.avoidable.extend(members.into_iter().map(|member| VictimKind::Elected(id, member)));
-            *draws.hits.entry(VictimKind::Elected(id, leader)).or_default() += 1;
         }
     }
 

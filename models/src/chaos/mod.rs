@@ -20,6 +20,7 @@
 mod component_hosts;
 pub(crate) mod directed_faults;
 pub(crate) mod draws;
+mod elected_victims;
 mod failure_rates;
 pub(crate) mod faults;
 mod injection;

@@ -307,12 +307,24 @@ fn a_fault_by_role_must_meet_each_member_that_can_lead() {
     ] {
         let scratch = extend(STORE, &fields(fault, 1, "90%"));
         for seed in 1..=6 {
-            assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "as the leader");
+            assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "was the leader");
         }
     }
 
     // With a replica in each zone, any leader costs a ninth of the requests.
     extend(STORE, &fields(leader, 3, "70%")).expect(0, "test s.ron");
+}
+
+#[test]
+fn the_zone_of_the_leader_is_a_draw() {
+    let fields = r#"services: { "app": (replicas: 1) }, expect: [(slo: "users", good: "80%")],
+        faults: Replace([(what: LoseZone, when: Script(code: "if now == 20 { inject(leader()) }"), lasts: "20s")])"#;
+
+    // The only replica is in the zone of one member in three.
+    let scratch = extend(STORE, fields);
+    for seed in 1..=6 {
+        assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "was the leader");
+    }
 }
 
 #[test]
@@ -325,7 +337,7 @@ fn a_stopped_leader_is_a_draw_only_among_several_regions() {
         r#""eu": (city: "frankfurt", zones: 1), "uk": (city: "london", zones: 1), "fr": (city: "paris", zones: 1)"#;
     let store = store.replace(r#""eu": (zones: 3)"#, regions);
     let store = store.replace("Store()", r#"Store(group: (regions: ["eu", "uk", "fr"]))"#);
-    assert_says(&extend(&store, check), 99, RUN, "as the leader");
+    assert_says(&extend(&store, check), 99, RUN, "was the leader");
 }
 
 #[test]

@@ -110,7 +110,9 @@ fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
         VictimKind::Primary(id) => format!("the primary of {}", service(id)),
         VictimKind::Leader(id) => format!("the leader of {}", layout.consensus_group(id).0),
         VictimKind::Follower(group, member) => layout.member(group, member),
-        VictimKind::Elected(group, member) => format!("a store with {} as the leader", layout.member(group, member)),
+        VictimKind::Elected(group, member) => {
+            format!("anything while {} was the leader", layout.member(group, member))
+        }
         VictimKind::Zone(region, zone) => {
             let number = zone.0 - layout.zones(region)[0].1.0;
             match scenario.regions.get_index(usize::from(region.0)) {
