@@ -82,6 +82,9 @@ def call(printer: Printer, function: Json, path: str, outer: Generics) -> str:
             printer = replace(printer, elided="'this")
         output = f" -> {printer.type(function['sig']['output'])}" if function["sig"]["output"] else ""
     except UnnameableError:
+        # Rust cannot name a generic function without a type for each parameter.
+        if any("lifetime" not in parameter["kind"] for parameter in function["generics"]["params"]):
+            return f"/* {path} is left out, because its bounds or types are not offered. */"
         return outer.declare("fn f", "()") + f" {{ let _ = {path}; }}"
     explicit = Generics(printer.parameters(function["generics"])).names(lifetimes=False)
     parameters = ", ".join(f"a{index}: {name}" for index, name in enumerate(types))

@@ -15,6 +15,12 @@ mod afe42d22 {
     include!("../fixtures/format-3-afe42d22/api/mod.rs");
 }
 
+/// What version 0.3.0 added to the offered API.
+#[allow(warnings, clippy::all, clippy::disallowed_methods, reason = "generated code")]
+mod version_0_3_0 {
+    include!("../fixtures/format-3-0.3.0/api/mod.rs");
+}
+
 mod support {
     /// Loads a built-in scenario through the released function.
     pub(crate) fn load(name: &str, overrides: &[&str]) -> scenarios::Loaded {
