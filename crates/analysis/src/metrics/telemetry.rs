@@ -34,7 +34,7 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         let some = ok.some + failed.some;
         let all = ok.all + failed.all;
         list.push(metric("lines", "1/s", all as f64 / seconds));
-        list.push(metric("volume", "MB/s", (all * logs.line.count()) as f64 / 1e6 / seconds));
+        list.push(metric("volume", "MB/s", all as f64 * logs.line.count() as f64 / 1e6 / seconds));
         list.push(metric("lost", "%", share(all - some, all)).lower());
         list.push(metric(metric::LOST_OF_FAILED, "%", share(failed.all - failed.some, failed.all)).lower());
     }

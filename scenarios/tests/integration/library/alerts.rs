@@ -157,3 +157,14 @@ fn the_health_timeline_shows_when_each_service_was_down() {
     assert_eq!(periods("shop"), ["up 0 900", "down 900 1800", "up 1800 2400"]);
     assert_eq!(periods("stock"), ["up 0 2400"]);
 }
+
+#[test]
+fn the_log_volume_is_right_when_the_total_exceeds_64_bits() {
+    let overrides = ["duration=10s", "faults=[]", "expect=[]", "monitoring.logs.line=16777215TiB"];
+    let results = support::run("no-trace-of-it", &overrides);
+    let metric = |name: &str| results.figure("telemetry", "logs", name).expect("a metric").value;
+
+    let megabytes_per_line = 16_777_215.0 * 1_099_511.627_776;
+    assert!(metric("lines") > 1.0);
+    assert!((metric("volume") / metric("lines") / megabytes_per_line - 1.0).abs() < 1e-9);
+}
