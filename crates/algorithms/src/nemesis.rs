@@ -31,6 +31,12 @@ pub trait Nemesis: DynClone {
     fn reads_targets(&self) -> bool {
         true
     }
+
+    /// Whether it may have read the load of a target, which depends on chance.
+    #[doc(hidden)]
+    fn has_read_load(&self) -> bool {
+        true
+    }
 }
 
 dyn_clone::clone_trait_object!(Nemesis);

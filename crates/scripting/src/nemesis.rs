@@ -2,7 +2,7 @@
 //!
 //! Each function that concerns a fault takes that fault's name as an optional first argument.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use models::nemesis::{Context, Fault, Nemesis, Victim, VictimType};
 use rhai::{Array, Dynamic, Engine, NativeCallContext};
@@ -32,6 +32,14 @@ const FUNCTIONS: [(&str, usize, Function); 7] = [
 thread_local! {
     /// The context of the script that is running on this thread.
     static CONTEXT: RefCell<Option<Context>> = const { RefCell::new(None) };
+    /// Whether that script has read the load of a target.
+    static HAS_READ_LOAD: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Returns `load`, and records that the script has read it.
+fn read_load<T>(load: T) -> T {
+    HAS_READ_LOAD.set(true);
+    load
 }
 
 fn with_context<T>(act: impl FnOnce(&mut Context) -> Fallible<T>) -> Fallible<T> {
@@ -116,7 +124,7 @@ fn busiest(context: &mut Context, fault: usize, _: &[Dynamic]) -> Fallible<Dynam
         .iter()
         .rev()
         .max_by(|first, second| first.cpu.total_cmp(&second.cpu).then(first.in_flight.cmp(&second.in_flight)));
-    Ok(busiest.copied().map_or(Dynamic::UNIT, Dynamic::from))
+    Ok(read_load(busiest).copied().map_or(Dynamic::UNIT, Dynamic::from))
 }
 
 fn shuffled(mut array: Array) -> Fallible<Array> {
@@ -157,8 +165,8 @@ pub(crate) fn add_functions(engine: &mut Engine) {
         ("is_hit", |victim| victim.is_hit.into()),
         ("is_ready", |victim| victim.is_ready.into()),
         ("pods", |victim| i64::from(victim.pods).into()),
-        ("in_flight", |victim| i64::from(victim.in_flight).into()),
-        ("cpu", |victim| victim.cpu.into()),
+        ("in_flight", |victim| i64::from(read_load(victim.in_flight)).into()),
+        ("cpu", |victim| read_load(victim.cpu).into()),
         ("age", |victim| victim.age.as_secs_f64().into()),
     ];
     engine.register_type_with_name::<Victim>("victim");
@@ -176,6 +184,7 @@ pub(crate) struct ScriptedNemesis {
     /// The names of the metrics, followed by those of the triggers.
     variables: Vec<String>,
     reads_targets: bool,
+    has_read_load: bool,
 }
 
 impl ScriptedNemesis {
@@ -184,6 +193,7 @@ impl ScriptedNemesis {
             script,
             variables: variables.iter().map(|name| (*name).to_owned()).collect(),
             reads_targets: called.iter().any(|name| READ_TARGETS.contains(&name.as_str())),
+            has_read_load: false,
         }
     }
 }
@@ -202,6 +212,7 @@ impl Nemesis for ScriptedNemesis {
         let result = self.script.evaluate(Some(&mut rng));
         *context = CONTEXT.take().expect("a script cannot take the context");
         context.draws += u64::from(rng.number() != context.seed);
+        self.has_read_load |= HAS_READ_LOAD.take();
 
         // Other kinds of script return their decision, which would go unnoticed here.
         if result.is_bool() || result.is_int() || result.is_float() {
@@ -211,5 +222,9 @@ impl Nemesis for ScriptedNemesis {
 
     fn reads_targets(&self) -> bool {
         self.reads_targets
+    }
+
+    fn has_read_load(&self) -> bool {
+        self.has_read_load
     }
 }

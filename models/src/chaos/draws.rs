@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_algorithms::ids::{ConsensusGroupId, FaultId, PodId, ReplicaSetId, ServiceId};
+use gameday_algorithms::nemesis::{Victim, VictimId};
 use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
 use gameday_algorithms::raft::MemberId;
 use sim_core::Time;
@@ -101,6 +102,21 @@ impl World {
             draws.avoidable.insert(kind);
             *draws.hits.entry(kind).or_default() += u64::from(is_hit);
         }
+    }
+
+    /// Whether the pods, nodes, zones or regions among `candidates` are of different kinds.
+    pub(super) fn differ_in_kind(&self, now: Time, candidates: &[Victim]) -> bool {
+        let mut kinds = BTreeSet::new();
+        for candidate in candidates {
+            match candidate.id {
+                VictimId::Pod(pod) => kinds.insert(Vec::from_iter(self.kinds_of_pod(now, pod))),
+                VictimId::Node(node) => kinds.insert(self.kinds_of_node(now, node)),
+                VictimId::Zone(_) | VictimId::Region(_) => return candidates.len() > 1,
+                // Raft members report no load.
+                _ => return false,
+            };
+        }
+        kinds.len() > 1
     }
 
     /// Whether a pod takes the writes of a database or a shard.

@@ -37,6 +37,8 @@ struct Running {
     /// When a trigger can next cause an evaluation. `None` while one is due.
     triggered_from: Option<Time>,
     rng: Rng,
+    /// Whether the load may have decided which kind of victim it hit.
+    has_chosen_by_load: bool,
 }
 
 impl Chaos {
@@ -104,14 +106,16 @@ impl World {
             metrics: metrics.into_iter().map(|source| self.add_live_metric(source)).collect(),
             triggers,
             triggered_from: Some(Time::ZERO),
+            has_chosen_by_load: false,
         };
         self.chaos.nemeses.running.push(running);
     }
 
-    /// The faults whose nemesis has drawn a random number.
+    /// The faults whose nemesis has drawn a random number, or has let the load decide the kind of victim.
     #[doc(hidden)]
     pub fn randomly_scripted_faults(&self) -> Vec<FaultId> {
-        let random = self.chaos.nemeses.running.iter().filter(|running| running.context.draws > 0);
+        let is_random = |running: &&Running| running.context.draws > 0 || running.has_chosen_by_load;
+        let random = self.chaos.nemeses.running.iter().filter(is_random);
         random.flat_map(|running| running.faults.clone()).collect()
     }
 
@@ -165,11 +169,31 @@ impl World {
         }
 
         let knows_roles = context.knows_roles.get();
+        self.note_choice_by_load(cx.now, index);
         for (position, &id) in faults.iter().enumerate() {
             for order in std::mem::take(&mut self.chaos.nemeses.running[index].context.faults[position].orders) {
                 self.follow_order(cx, id, order, knows_roles);
             }
         }
+    }
+
+    /// Records whether a nemesis that knows the load has just chosen among different kinds of victim.
+    fn note_choice_by_load(&mut self, now: Time, index: usize) {
+        let running = &self.chaos.nemeses.running[index];
+        if running.has_chosen_by_load || !running.nemesis.has_read_load() {
+            return;
+        }
+
+        let mut has_chosen = false;
+        for fault in &running.context.faults {
+            for order in &fault.orders {
+                if let Order::InjectInto(named, _) = order {
+                    let has_spared = fault.targets.iter().any(|victim| !named.contains(&victim.id));
+                    has_chosen |= !named.is_empty() && has_spared && self.differ_in_kind(now, &fault.targets);
+                }
+            }
+        }
+        self.chaos.nemeses.running[index].has_chosen_by_load = has_chosen;
     }
 
     fn follow_order(&mut self, cx: &mut Cx<'_, World>, id: FaultId, order: Order, knows_roles: bool) {

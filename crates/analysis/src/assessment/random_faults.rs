@@ -244,7 +244,11 @@ impl<'a> Coverage<'a> {
                 let draws = total.draws;
                 (
                     format!("the random fault {name} had {draws} of the {MANY_DRAWS} draws that a pass needs"),
-                    if total.is_scripted { "write its script without random numbers" } else { "inject it more often" },
+                    if total.is_scripted {
+                        "write its script without random numbers or a choice by load"
+                    } else {
+                        "inject it more often"
+                    },
                 )
             } else {
                 continue;
