@@ -32,9 +32,9 @@ pub trait Nemesis: DynClone {
         true
     }
 
-    /// Whether it may have read the load of a target, which depends on chance.
+    /// Whether it may have read the state of a target, such as its load or age, which depends on chance.
     #[doc(hidden)]
-    fn has_read_load(&self) -> bool {
+    fn has_read_state(&self) -> bool {
         true
     }
 }

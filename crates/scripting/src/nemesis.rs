@@ -14,6 +14,8 @@ use crate::running_script::Instance;
 pub(crate) const INPUTS: [&str; 1] = ["now"];
 /// The functions that need the targets, and those that could call them by name.
 const READ_TARGETS: [&str; 4] = ["targets", "leader", "busiest", "Fn"];
+/// The fields of a victim that are fixed, or follow from the script's own orders. Any other one depends on chance.
+const PREDICTABLE_FIELDS: [&str; 2] = ["number", "is_hit"];
 
 /// A function of scripts. It gets the position of its fault, and the remaining arguments.
 type Function = fn(&mut Context, usize, &[Dynamic]) -> Fallible<Dynamic>;
@@ -32,14 +34,8 @@ const FUNCTIONS: [(&str, usize, Function); 7] = [
 thread_local! {
     /// The context of the script that is running on this thread.
     static CONTEXT: RefCell<Option<Context>> = const { RefCell::new(None) };
-    /// Whether that script has read the load of a target.
-    static HAS_READ_LOAD: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Returns `load`, and records that the script has read it.
-fn read_load<T>(load: T) -> T {
-    HAS_READ_LOAD.set(true);
-    load
+    /// Whether that script has read the state of a target.
+    static HAS_READ_STATE: Cell<bool> = const { Cell::new(false) };
 }
 
 fn with_context<T>(act: impl FnOnce(&mut Context) -> Fallible<T>) -> Fallible<T> {
@@ -124,7 +120,8 @@ fn busiest(context: &mut Context, fault: usize, _: &[Dynamic]) -> Fallible<Dynam
         .iter()
         .rev()
         .max_by(|first, second| first.cpu.total_cmp(&second.cpu).then(first.in_flight.cmp(&second.in_flight)));
-    Ok(read_load(busiest).copied().map_or(Dynamic::UNIT, Dynamic::from))
+    HAS_READ_STATE.set(true);
+    Ok(busiest.copied().map_or(Dynamic::UNIT, Dynamic::from))
 }
 
 fn shuffled(mut array: Array) -> Fallible<Array> {
@@ -165,13 +162,19 @@ pub(crate) fn add_functions(engine: &mut Engine) {
         ("is_hit", |victim| victim.is_hit.into()),
         ("is_ready", |victim| victim.is_ready.into()),
         ("pods", |victim| i64::from(victim.pods).into()),
-        ("in_flight", |victim| i64::from(read_load(victim.in_flight)).into()),
-        ("cpu", |victim| read_load(victim.cpu).into()),
+        ("in_flight", |victim| i64::from(victim.in_flight).into()),
+        ("cpu", |victim| victim.cpu.into()),
         ("age", |victim| victim.age.as_secs_f64().into()),
     ];
     engine.register_type_with_name::<Victim>("victim");
     for (name, field) in fields {
-        engine.register_get(name, move |victim: &mut Victim| field(*victim));
+        let is_state = !PREDICTABLE_FIELDS.contains(&name);
+        engine.register_get(name, move |victim: &mut Victim| {
+            if is_state {
+                HAS_READ_STATE.set(true);
+            }
+            field(*victim)
+        });
     }
     engine.register_get("is_leader", |victim: &mut Victim| with_context(|context| Ok(context.is_leader(victim))));
     engine.register_fn("==", |first: Victim, second: Victim| first == second);
@@ -184,7 +187,7 @@ pub(crate) struct ScriptedNemesis {
     /// The names of the metrics, followed by those of the triggers.
     variables: Vec<String>,
     reads_targets: bool,
-    has_read_load: bool,
+    has_read_state: bool,
 }
 
 impl ScriptedNemesis {
@@ -193,7 +196,7 @@ impl ScriptedNemesis {
             script,
             variables: variables.iter().map(|name| (*name).to_owned()).collect(),
             reads_targets: called.iter().any(|name| READ_TARGETS.contains(&name.as_str())),
-            has_read_load: false,
+            has_read_state: false,
         }
     }
 }
@@ -212,7 +215,7 @@ impl Nemesis for ScriptedNemesis {
         let result = self.script.evaluate(Some(&mut rng));
         *context = CONTEXT.take().expect("a script cannot take the context");
         context.draws += u64::from(rng.number() != context.seed);
-        self.has_read_load |= HAS_READ_LOAD.take();
+        self.has_read_state |= HAS_READ_STATE.take();
 
         // Other kinds of script return their decision, which would go unnoticed here.
         if result.is_bool() || result.is_int() || result.is_float() {
@@ -224,7 +227,7 @@ impl Nemesis for ScriptedNemesis {
         self.reads_targets
     }
 
-    fn has_read_load(&self) -> bool {
-        self.has_read_load
+    fn has_read_state(&self) -> bool {
+        self.has_read_state
     }
 }

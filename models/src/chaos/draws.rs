@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_algorithms::ids::{ConsensusGroupId, FaultId, PodId, ReplicaSetId, ServiceId};
-use gameday_algorithms::nemesis::{Victim, VictimId};
 use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
 use gameday_algorithms::raft::MemberId;
 use sim_core::Time;
@@ -23,8 +22,12 @@ pub enum VictimKind {
     Group(ReplicaSetId),
     /// A node that runs every pod of a service that has several.
     AllPods(ServiceId),
+    /// A node, zone or pool that has as many pods of this service as any other, while some have fewer.
+    MostPods(ServiceId),
     /// The pod that takes the writes of a database or a shard, or its node.
     Primary(ServiceId),
+    /// The node, zone or pool in which the scheduler has put that pod.
+    PlaceOfPrimary(ServiceId),
     /// The leader of a Raft group.
     Leader(ConsensusGroupId),
     /// A follower in a Raft group. Followers differ, because each client uses its nearest member.
@@ -46,6 +49,8 @@ pub struct Draws {
     pub hits: BTreeMap<VictimKind, u64>,
     /// The kinds that some candidates had, and others did not.
     pub avoidable: BTreeSet<VictimKind>,
+    /// Whether a nemesis named the victims. It may spare a kind on purpose.
+    pub are_named: bool,
 }
 
 impl World {
@@ -98,25 +103,15 @@ impl World {
         }
 
         for (kind, is_hit) in leaders {
-            let draws = self.chaos.draws.entry(fault).or_default();
-            draws.avoidable.insert(kind);
-            *draws.hits.entry(kind).or_default() += u64::from(is_hit);
+            self.note_kind(fault, kind, is_hit);
         }
     }
 
-    /// Whether the pods, nodes, zones or regions among `candidates` are of different kinds.
-    pub(super) fn differ_in_kind(&self, now: Time, candidates: &[Victim]) -> bool {
-        let mut kinds = BTreeSet::new();
-        for candidate in candidates {
-            match candidate.id {
-                VictimId::Pod(pod) => kinds.insert(Vec::from_iter(self.kinds_of_pod(now, pod))),
-                VictimId::Node(node) => kinds.insert(self.kinds_of_node(now, node)),
-                VictimId::Zone(_) | VictimId::Region(_) => return candidates.len() > 1,
-                // Raft members report no load.
-                _ => return false,
-            };
-        }
-        kinds.len() > 1
+    /// Records that chance has decided whether `fault` hit a victim of this `kind`.
+    pub(super) fn note_kind(&mut self, fault: FaultId, kind: VictimKind, is_hit: bool) {
+        let draws = self.chaos.draws.entry(fault).or_default();
+        draws.avoidable.insert(kind);
+        *draws.hits.entry(kind).or_default() += u64::from(is_hit);
     }
 
     /// Whether a pod takes the writes of a database or a shard.

@@ -235,6 +235,7 @@ impl World {
         if self.chaos.faults[id].people.is_none() {
             self.note_victims(&injection, hits);
         }
+        self.note_scheduled_pods(cx.now, &injection, hits);
         let leaders = self.deciding_leaders(cx, &injection, named);
         disruption.inject(self, cx, &mut injection);
         self.note_leaders(&injection, &leaders);

@@ -34,6 +34,8 @@ mod network_rules;
 pub mod operator;
 pub(crate) mod properties;
 pub(crate) mod schedule;
+mod scheduled_victims;
+mod scripted_choices;
 mod slow_servers;
 mod steady_state;
 mod target;

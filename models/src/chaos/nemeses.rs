@@ -37,8 +37,6 @@ struct Running {
     /// When a trigger can next cause an evaluation. `None` while one is due.
     triggered_from: Option<Time>,
     rng: Rng,
-    /// Whether the load may have decided which kind of victim it hit.
-    has_chosen_by_load: bool,
 }
 
 impl Chaos {
@@ -106,17 +104,21 @@ impl World {
             metrics: metrics.into_iter().map(|source| self.add_live_metric(source)).collect(),
             triggers,
             triggered_from: Some(Time::ZERO),
-            has_chosen_by_load: false,
         };
         self.chaos.nemeses.running.push(running);
     }
 
-    /// The faults whose nemesis has drawn a random number, or has let the load decide the kind of victim.
+    /// The faults whose nemesis has drawn a random number.
     #[doc(hidden)]
     pub fn randomly_scripted_faults(&self) -> Vec<FaultId> {
-        let is_random = |running: &&Running| running.context.draws > 0 || running.has_chosen_by_load;
-        let random = self.chaos.nemeses.running.iter().filter(is_random);
+        let random = self.chaos.nemeses.running.iter().filter(|running| running.context.draws > 0);
         random.flat_map(|running| running.faults.clone()).collect()
+    }
+
+    /// Whether a nemesis has read the state of a target, such as its load.
+    #[doc(hidden)]
+    pub fn has_nemesis_read_state(&self) -> bool {
+        self.chaos.nemeses.running.iter().any(|running| running.nemesis.has_read_state())
     }
 
     /// The stages in which a nemesis has named the victims of a fault.
@@ -169,7 +171,6 @@ impl World {
         }
 
         let knows_roles = context.knows_roles.get();
-        self.note_choice_by_load(cx.now, index);
         for (position, &id) in faults.iter().enumerate() {
             for order in std::mem::take(&mut self.chaos.nemeses.running[index].context.faults[position].orders) {
                 self.follow_order(cx, id, order, knows_roles);
@@ -177,31 +178,15 @@ impl World {
         }
     }
 
-    /// Records whether a nemesis that knows the load has just chosen among different kinds of victim.
-    fn note_choice_by_load(&mut self, now: Time, index: usize) {
-        let running = &self.chaos.nemeses.running[index];
-        if running.has_chosen_by_load || !running.nemesis.has_read_load() {
-            return;
-        }
-
-        let mut has_chosen = false;
-        for fault in &running.context.faults {
-            for order in &fault.orders {
-                if let Order::InjectInto(named, _) = order {
-                    let has_spared = fault.targets.iter().any(|victim| !named.contains(&victim.id));
-                    has_chosen |= !named.is_empty() && has_spared && self.differ_in_kind(now, &fault.targets);
-                }
-            }
-        }
-        self.chaos.nemeses.running[index].has_chosen_by_load = has_chosen;
-    }
-
     fn follow_order(&mut self, cx: &mut Cx<'_, World>, id: FaultId, order: Order, knows_roles: bool) {
         let is_action = self.chaos.faults[id].people.is_some();
         match order {
             _ if self.chaos.halted && !is_action => {}
             Order::Inject => self.inject_as_scheduled(cx, id),
-            Order::InjectInto(victims, senders) => self.inject_into(cx, id, victims, senders, knows_roles),
+            Order::InjectInto(victims, senders) => {
+                self.note_named(cx, id, &victims);
+                self.inject_into(cx, id, victims, senders, knows_roles);
+            }
             Order::Lift(victims) => self.lift(cx, id, victims.as_deref()),
             Order::Strength(strength) => self.set_strength(cx, id, strength),
         }

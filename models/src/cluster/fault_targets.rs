@@ -1,7 +1,8 @@
 //! Resolves the target of a fault to pods, containers, nodes and locations.
 
-use gameday_algorithms::ids::{FaultId, InjectionId, PodId, PoolId, ServiceId};
+use gameday_algorithms::ids::{FaultId, InjectionId, PodId, PoolId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::{NodeId, Place, RegionId, ZoneId};
+use gameday_algorithms::schedule::{self, Scheduler};
 use sim_core::order::Order;
 use sim_core::sim::Cx;
 
@@ -70,6 +71,21 @@ impl Cluster {
         places.order_by(Ord::cmp);
         places.dedup();
         places
+    }
+
+    /// Whether chance has decided where some pod runs.
+    pub(crate) fn has_random_placement(&self) -> bool {
+        self.scheduler.as_ref().is_some_and(Scheduler::has_broken_tie)
+    }
+
+    /// Returns the running nodes that the node affinity and the tolerations of a replica set allow.
+    pub(crate) fn nodes_allowed_for(&self, id: ReplicaSetId) -> Vec<NodeId> {
+        let (Some(scheduler), Some(class)) = (&self.scheduler, self[id].class) else { return Vec::new() };
+        let effects = [schedule::Effect::NoSchedule, schedule::Effect::NoExecute];
+
+        let mut nodes = self.nodes_in(&Target::default(), false);
+        nodes.retain(|node| self.nodes[*node].pool.is_some() && scheduler.cluster().allows(class, *node, &effects));
+        nodes
     }
 
     fn is_up(&self, node: NodeId) -> bool {

@@ -424,3 +424,81 @@ fn a_fault_on_a_random_follower_must_hit_the_one_that_clients_use() {
         scratch.expect(99, &format!("run store.ron --seed {seed} --no-report --fail-on-inconclusive"));
     }
 }
+
+#[test]
+fn a_script_that_reads_the_load_gets_as_many_replications_as_one_that_reads_a_metric() {
+    let replications = |condition: &str| {
+        let fields = format!(
+            r#"faults: [(what: Slow(1.1), target: (service: "web"), lasts: "20s",
+                when: Script(code: "if now == 20 && {condition} {{ inject() }}"))]"#
+        );
+        extend(ONE_WORKER, &fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap()
+    };
+
+    assert!(replications("targets()[0].number == 0") < 45);
+    assert!(replications("targets()[0].in_flight < 9") >= 45);
+}
+
+const POOL: &str = r#"Scenario(
+    name: "pool", duration: "2min", regions: { "eu": (zones: 3) },
+    nodes: { "first": (count: 3, cpu: "4", memory: "16Gi"), "second": (count: 3, cpu: "4", memory: "16Gi") },
+    services: {
+        "jobs": (replicas: 6, pod: (cpu: "1"), endpoints: { "run": [Work("5ms")] }),
+        "web": (replicas: 1, pod: (cpu: "1"), endpoints: { "get": [Work("5ms")] }),
+    },
+    workloads: { "users": (to: "web", rate: "20/s"), "batch": (to: "jobs", rate: "20/s", policies: [Timeout("1s")]) },
+    expect: [(slo: "users", good: "99%", within: "1s")],
+)"#;
+
+#[test]
+fn a_fixed_place_does_not_pass_because_the_scheduler_put_the_pod_elsewhere() {
+    for fault in [
+        "LoseZone, target: (zone: 0)",
+        "LoseNodes, target: (zone: 1)",
+        "LoseNodes, target: (node: 2)",
+        r#"LoseNodes, target: (pool: "first")"#,
+        r#"LoseNodes, target: (service: "jobs", pod: 0)"#,
+        "Pause, target: (zone: 2)",
+    ] {
+        let scratch = extend(POOL, &format!(r#"faults: [(what: {fault}, when: At("20s"), lasts: "30s")]"#));
+        for seed in 1..=6 {
+            scratch.expect(99, &format!("{RUN} --seed {seed}"));
+        }
+        assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail", "{fault}");
+    }
+}
+
+#[test]
+fn the_zone_of_a_primary_is_a_draw_although_each_zone_has_one_pod() {
+    let fields = r#"components: { "rows": Database(replication: Leader(failover: After("10s"))) },
+        services: { "web": (replicas: 3, endpoints: { "get": [Use(of: "rows", to: "write")] }) },
+        faults: [(what: Slow(1.1), target: (zone: 0), when: At("20s"), lasts: "30s")]"#;
+
+    // The primary needs three hits, and is in that zone in one replication of three.
+    assert!(extend(POOL, fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap() >= 10);
+}
+
+#[test]
+fn pools_hot_pods_and_neighbours_get_many_placements() {
+    for (services, keys, target) in [
+        (r#""web": (replicas: 2)"#, "", r#"pool: "first""#),
+        (r#""web": (replicas: 3, balancer: ConsistentHash())"#, "keys: Zipf(keys: 5, exponent: 3.0)", "zone: 0"),
+        (r#""jobs": (replicas: 1)"#, "", "zone: 0"),
+    ] {
+        let fields = format!(
+            r#"services: {{ {services} }}, workloads: {{ "users": (rate: "20/s", {keys}) }},
+            faults: [(what: Slow(1.1), target: ({target}), when: At("20s"), lasts: "30s")]"#
+        );
+        let replications = extend(POOL, &fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap();
+        assert!(replications >= 45, "{services}: {replications}");
+    }
+}
+
+#[test]
+fn a_place_is_no_draw_if_chance_cannot_change_what_runs_there() {
+    let fault = r#"faults: [(what: Slow(1.1), target: (zone: 0), when: At("20s"), lasts: "30s")]"#;
+    for fields in [r#"services: { "web": (replicas: 3) }"#, "cluster: (scheduler: (ties: Name))"] {
+        let scratch = extend(POOL, &format!("{fields}, {fault}"));
+        assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 1, "{fields}");
+    }
+}

@@ -58,7 +58,7 @@ pub(super) fn replications_needed(
     if scenario.injections().any(|spec| spec.when.is_scripted()) {
         needed = SOME_DRAWS;
     }
-    if reacts_to_noise(scenario)
+    if reacts_to_noise(scenario, replication)
         || has_random_lifetimes(scenario)
         || hits_unequal_pods(scenario, replication)
         || has_narrow_check(scenario)
@@ -106,9 +106,10 @@ pub(super) fn has_standing_queue(replication: &Replication) -> bool {
     })
 }
 
-/// Whether a metric, which is noisy, decides about a fault or an action.
-fn reacts_to_noise(scenario: &Scenario) -> bool {
-    scenario.injections().any(|spec| spec.when.reads_metrics())
+/// Whether a metric or the state of a target, which are noisy, decides about a fault or an action.
+fn reacts_to_noise(scenario: &Scenario, replication: &Replication) -> bool {
+    replication.measure.chaos.has_nemesis_read_state
+        || scenario.injections().any(|spec| spec.when.reads_metrics())
         || scenario.triggers().any(|trigger| matches!(trigger, Trigger::Metric(_)))
 }
 
@@ -118,8 +119,8 @@ fn has_random_lifetimes(scenario: &Scenario) -> bool {
         || scenario.releases.iter().flat_map(|release| &release.version.crash_after).any(varies)
 }
 
-/// Whether chance decides if a fault hits the busy pods of a service. Either it selects the victims, or it places the
-/// long-lived connections that make those pods busy.
+/// Whether chance decides if a fault hits the busy pods of a service. It selects the victims, places those pods on
+/// nodes, or places the long-lived connections that make them busy.
 fn hits_unequal_pods(scenario: &Scenario, replication: &Replication) -> bool {
     let chaos = &replication.measure.chaos;
     let has_connections =
@@ -135,7 +136,7 @@ fn hits_unequal_pods(scenario: &Scenario, replication: &Replication) -> bool {
             || fault.target.zone.is_some();
         // A fault at random times gets many draws anyway.
         let has_few_draws = chaos.draws.contains_key(&record.fault) && !fault.when.is_random();
-        (has_few_draws || names_a_place && has_connections)
+        (has_few_draws || names_a_place && (has_connections || !scenario.nodes.is_empty()))
             && record
                 .reach
                 .services

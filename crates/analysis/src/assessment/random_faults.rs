@@ -38,11 +38,14 @@ pub(super) struct FaultDraws {
     has_random_times: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_scripted: bool,
+    /// Whether a nemesis named the victims. It may spare a kind on purpose.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    are_named: bool,
     /// The time of the last injection as a fraction of the run, if the times are random.
     last_at: Option<f64>,
     /// The number of independent draws.
     draws: u64,
-    /// The number of victims that chance selected.
+    /// The number of victims that chance selected, or of the services that the scheduler may have put in the way.
     victims: u64,
     /// Each kind of victim, by its description.
     kinds: Vec<(String, Hits)>,
@@ -74,8 +77,7 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
         let spared = choices.avoidable.iter().filter(|kind| !choices.hits.contains_key(kind));
         let kinds = choices.hits.keys().chain(spared).map(|kind| {
             let count = choices.hits.get(kind).copied().unwrap_or(0);
-            let may_be_impossible =
-                matches!(kind, VictimKind::Leader(_) | VictimKind::Elected(..) | VictimKind::AllPods(_));
+            let may_be_impossible = choices.are_named || may_be_impossible(*kind);
             (describe(layout, *kind), Hits { count, is_avoidable: choices.avoidable.contains(kind), may_be_impossible })
         });
 
@@ -86,6 +88,7 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
         let rounds = injections as u64;
         let draws = if are_independent { choices.victims.clamp(rounds, DRAWS_PER_ROUND * rounds) } else { rounds };
         let last = chaos.injections.iter().rfind(|record| has_random_times && record.fault == id);
+        let placements = choices.avoidable.iter().filter(|kind| is_placement(**kind)).count();
         found.push(FaultDraws {
             name: name.clone(),
             last_at: last.map(|record| record.begun.as_secs_f64() / replication.end.as_secs_f64()),
@@ -93,11 +96,21 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
             // One random number of a script can decide about all its injections.
             draws: if is_scripted { 1 } else { draws },
             is_scripted,
-            victims: choices.victims,
+            are_named: choices.are_named,
+            victims: choices.victims.max(placements as u64),
             kinds: kinds.collect(),
         });
     }
     found
+}
+
+/// Whether no election or placement may ever give a fault a victim of this `kind`.
+fn may_be_impossible(kind: VictimKind) -> bool {
+    is_placement(kind) || matches!(kind, VictimKind::Leader(_) | VictimKind::Elected(..) | VictimKind::AllPods(_))
+}
+
+fn is_placement(kind: VictimKind) -> bool {
+    matches!(kind, VictimKind::MostPods(_) | VictimKind::PlaceOfPrimary(_))
 }
 
 fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
@@ -107,7 +120,9 @@ fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
         VictimKind::Service(id) => service(id).to_owned(),
         VictimKind::Group(id) => layout.pods[usize::from(id.0)].name.clone(),
         VictimKind::AllPods(id) => format!("a node with all pods of {}", service(id)),
+        VictimKind::MostPods(id) => format!("the place with the most pods of {}", service(id)),
         VictimKind::Primary(id) => format!("the primary of {}", service(id)),
+        VictimKind::PlaceOfPrimary(id) => format!("the place of the primary of {}", service(id)),
         VictimKind::Leader(id) => format!("the leader of {}", layout.consensus_group(id).0),
         VictimKind::Follower(group, member) => layout.member(group, member),
         VictimKind::Elected(group, member) => {
@@ -151,6 +166,7 @@ pub(super) struct Coverage<'a> {
 #[derive(Default)]
 struct Total<'a> {
     is_scripted: bool,
+    are_named: bool,
     has_random_times: bool,
     draws: u64,
     /// The kinds of victim that the fault can hit or spare.
@@ -164,6 +180,7 @@ impl<'a> Coverage<'a> {
             let total = faults.entry(&fault.name).or_default();
             total.has_random_times |= fault.has_random_times;
             total.is_scripted |= fault.is_scripted;
+            total.are_named |= fault.are_named;
             total.draws += fault.draws;
             for (kind, hits) in &fault.kinds {
                 let sum = total.kinds.entry(kind).or_insert(Hits { count: 0, ..*hits });
@@ -235,7 +252,12 @@ impl<'a> Coverage<'a> {
         let mut found = Vec::new();
         for (name, total) in &self.faults {
             let spared = Vec::from_iter(total.kinds.iter().filter(|(_, hits)| hits.count == 0).map(|(kind, _)| *kind));
-            let (message, alternative) = if !spared.is_empty() {
+            let (message, alternative) = if !spared.is_empty() && total.are_named {
+                (
+                    format!("the fault {name} never hit {}, which may be due to chance", list(&spared)),
+                    "set the fault's `target` to the victims that its script should hit",
+                )
+            } else if !spared.is_empty() {
                 (
                     format!("by chance, the fault {name} never hit {}", list(&spared)),
                     "aim a fault at each kind of victim instead",
@@ -244,11 +266,7 @@ impl<'a> Coverage<'a> {
                 let draws = total.draws;
                 (
                     format!("the random fault {name} had {draws} of the {MANY_DRAWS} draws that a pass needs"),
-                    if total.is_scripted {
-                        "write its script without random numbers or a choice by load"
-                    } else {
-                        "inject it more often"
-                    },
+                    if total.is_scripted { "write its script without random numbers" } else { "inject it more often" },
                 )
             } else {
                 continue;

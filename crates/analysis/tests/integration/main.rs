@@ -29,5 +29,6 @@ mod recordings;
 mod region_and_startup_outages;
 mod releases;
 mod root_cause;
+mod scripted_choices;
 
 use gameday_test_support as support;

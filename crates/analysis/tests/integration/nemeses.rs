@@ -97,38 +97,6 @@ fn the_busiest_pod_is_the_one_that_uses_most_cpu() {
 }
 
 #[test]
-fn a_choice_by_load_among_different_kinds_of_victim_is_a_random_draw() {
-    let system = r#"Scenario(name: "two", duration: "1min",
-        services: {
-            "web": (replicas: 1, endpoints: { "get": [Work(Exponential(mean: "20ms"))] }),
-            "jobs": (replicas: 1, endpoints: { "run": [Work(Exponential(mean: "20ms"))] }),
-        },
-        workloads: { "users": (to: "web/get", rate: "30/s"), "batch": (to: "jobs/run", rate: "30/s") },
-        expect: [(slo: "users", good: "95%", within: "2s")],
-        faults: [])"#;
-    let verdict = |victims: &str, setting: &str| {
-        let when = script(&format!("if now == 20 {{ let pods = targets(); inject({victims}); }}"));
-        let faults = format!(r#"faults=[(what: Pause, target: (), lasts: "20s", when: {when})]"#);
-        run_with(system, &[&faults, setting]).verdict()
-    };
-    let seeds = Vec::from_iter((1..=8).map(|seed| format!("seed={seed}")));
-
-    for victims in [
-        "busiest()",
-        "pods[if pods[0].cpu > pods[1].cpu { 0 } else { 1 }]",
-        "pods[if pods[0].in_flight > pods[1].in_flight { 0 } else { 1 }]",
-    ] {
-        for seed in &seeds {
-            assert_ne!(verdict(victims, seed), Verdict::Pass, "{victims}, {seed}");
-        }
-    }
-    assert_eq!(verdict("busiest()", "replications=45"), Verdict::Fail);
-
-    // A fixed choice is no draw, so one of the two pods passes at once.
-    assert!(["pods[0]", "pods[1]"].into_iter().any(|victims| verdict(victims, "seed=1") == Verdict::Pass));
-}
-
-#[test]
 fn a_trigger_fires_at_each_of_its_entries_in_the_journal() {
     let scaled = [r#"services.web.autoscaler=Script(max: 9, code: "if now > 50 { 8 }")"#];
     for (trigger, cause, target, kind, subject) in [

@@ -119,6 +119,7 @@ impl Scheduler {
             Ties::Name => best().min(),
             Ties::Random => {
                 let equals = best().count();
+                self.has_broken_tie |= equals > 1;
                 let at = if equals > 1 { self.ties.below(equals) } else { 0 };
                 best().nth(at)
             }

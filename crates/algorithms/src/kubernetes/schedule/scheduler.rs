@@ -44,6 +44,7 @@ pub struct Scheduler {
     pub(super) settings: SchedulerSettings,
     pub(super) cluster: Cluster,
     pub(super) ties: Rng,
+    pub(super) has_broken_tie: bool,
     pub(super) filters: FilterChain,
     pub(super) ranking: Ranking,
     queue: Queue,
@@ -69,6 +70,7 @@ impl Scheduler {
             feasible: Vec::new(),
             chunk: Vec::new(),
             ties,
+            has_broken_tie: false,
             settings,
         }
     }
@@ -81,6 +83,12 @@ impl Scheduler {
     /// Returns the scheduler's view of the cluster. Clone it to simulate changes.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
+    }
+
+    /// Whether it has chosen among equally good nodes at random.
+    #[doc(hidden)]
+    pub fn has_broken_tie(&self) -> bool {
+        self.has_broken_tie
     }
 
     /// Registers a class of pods.
