@@ -51,6 +51,15 @@ pub struct Draws {
     pub avoidable: BTreeSet<VictimKind>,
     /// Whether a nemesis named the victims. It may spare a kind on purpose.
     pub are_named: bool,
+    /// A pod that the scheduler places at random is hit in one of this many replications.
+    pub placement_odds: Option<usize>,
+}
+
+impl Draws {
+    /// Records that the fault hit `hit` of the `places` in which the scheduler could put a pod.
+    pub(super) fn note_places(&mut self, hit: usize, places: usize) {
+        self.placement_odds = self.placement_odds.max(Some(places.div_ceil(hit)));
+    }
 }
 
 impl World {

@@ -78,11 +78,14 @@ impl World {
             let is_even = pods.values().min() == most;
             // The scheduler spreads pods over zones and nodes, but an even spread over pools is luck.
             if !is_even || matches!(example, Domain::Pool(_)) {
-                let has_most = !is_even && within.into_iter().max() == most;
+                let has_most = !is_even && within.iter().copied().max() == most;
                 self.note_kind(injection.fault(), VictimKind::MostPods(service), has_most);
             }
             if let Some(places) = primaries.get(&replica_set) {
                 self.note_kind(injection.fault(), VictimKind::PlaceOfPrimary(service), !places.is_disjoint(domains));
+            }
+            if let Some(draws) = self.chaos.draws.get_mut(&injection.fault()) {
+                draws.note_places(within.len(), pods.len());
             }
         }
     }

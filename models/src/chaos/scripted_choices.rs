@@ -39,10 +39,14 @@ impl World {
         }
 
         let hit_kinds = Vec::from_iter(victims.iter().flat_map(|victim| self.kinds_of_victim(cx.now, victim)));
+        let are_placed = self.victim_type(fault) == Some(VictimType::Node) && self.cluster.has_random_placement();
         let draws = self.chaos.draws.entry(fault).or_default();
         draws.are_named = true;
         draws.victims += victims.len() as u64;
         draws.avoidable.extend(candidates_by_kind.into_keys());
+        if are_placed {
+            draws.note_places(victims.len(), candidates.len());
+        }
         for kind in hit_kinds {
             *draws.hits.entry(kind).or_default() += 1;
         }

@@ -495,6 +495,22 @@ fn pools_hot_pods_and_neighbours_get_many_placements() {
 }
 
 #[test]
+fn a_fault_on_one_of_many_nodes_needs_enough_replications_to_meet_a_pod() {
+    for fault in
+        [r#"target: (node: 2), when: At("20s")"#, r#"when: Script(code: "if now == 20 { inject(targets()[2]) }")"#]
+    {
+        let fields = format!(
+            r#"nodes: {{ "first": (count: 57) }}, services: {{ "jobs": (replicas: 1) }}, duration: "80s",
+            expect: [(slo: "users", good: "99.9%", within: "1s")], faults: [(what: LoseNodes, {fault}, lasts: "30s")]"#
+        );
+        let scratch = extend(POOL, &fields);
+        for seed in 1..=8 {
+            scratch.expect(99, &format!("{RUN} --reps 45 --seed {seed}"));
+        }
+    }
+}
+
+#[test]
 fn a_place_is_no_draw_if_chance_cannot_change_what_runs_there() {
     let fault = r#"faults: [(what: Slow(1.1), target: (zone: 0), when: At("20s"), lasts: "30s")]"#;
     for fields in [r#"services: { "web": (replicas: 3) }"#, "cluster: (scheduler: (ties: Name))"] {

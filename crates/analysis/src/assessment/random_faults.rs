@@ -20,6 +20,8 @@ use crate::metrics::Replication;
 pub(super) const MANY_DRAWS: u64 = 45;
 /// The same for harm that four draws in ten cause.
 pub(super) const SOME_DRAWS: u64 = 10;
+/// A placement that one replication in n has shows in this many times n replications with a probability of 99%.
+const REPLICATIONS_PER_PLACE: f64 = 4.6;
 /// The victims of one round of `Monkey` share their time, and their number is one draw. At most this many count.
 const DRAWS_PER_ROUND: u64 = 5;
 /// The draws that measure the spread, if all victims are of one kind.
@@ -41,11 +43,14 @@ pub(super) struct FaultDraws {
     /// Whether a nemesis named the victims. It may spare a kind on purpose.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     are_named: bool,
+    /// A pod that the scheduler places at random is hit in one of this many replications.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    placement_odds: Option<usize>,
     /// The time of the last injection as a fraction of the run, if the times are random.
     last_at: Option<f64>,
     /// The number of independent draws.
     draws: u64,
-    /// The number of victims that chance selected, or of the services that the scheduler may have put in the way.
+    /// The number of victims that chance selected, or of the placements that it decided, if that is more.
     victims: u64,
     /// Each kind of victim, by its description.
     kinds: Vec<(String, Hits)>,
@@ -97,6 +102,7 @@ pub(super) fn measure(layout: &Layout<'_>, replication: &Replication) -> Vec<Fau
             draws: if is_scripted { 1 } else { draws },
             is_scripted,
             are_named: choices.are_named,
+            placement_odds: choices.placement_odds,
             victims: choices.victims.max(placements as u64),
             kinds: kinds.collect(),
         });
@@ -167,6 +173,7 @@ pub(super) struct Coverage<'a> {
 struct Total<'a> {
     is_scripted: bool,
     are_named: bool,
+    placement_odds: Option<usize>,
     has_random_times: bool,
     draws: u64,
     /// The kinds of victim that the fault can hit or spare.
@@ -181,6 +188,7 @@ impl<'a> Coverage<'a> {
             total.has_random_times |= fault.has_random_times;
             total.is_scripted |= fault.is_scripted;
             total.are_named |= fault.are_named;
+            total.placement_odds = total.placement_odds.max(fault.placement_odds);
             total.draws += fault.draws;
             for (kind, hits) in &fault.kinds {
                 let sum = total.kinds.entry(kind).or_insert(Hits { count: 0, ..*hits });
@@ -192,9 +200,9 @@ impl<'a> Coverage<'a> {
         // An operator who was never needed adds no chance.
         faults.retain(|_, total| total.has_random_times || total.draws > 0);
         for total in faults.values_mut() {
-            total.kinds.retain(|_, hits| {
-                hits.is_avoidable && !(hits.may_be_impossible && replications.len() as u64 >= MANY_DRAWS)
-            });
+            let for_placements = REPLICATIONS_PER_PLACE * total.placement_odds.unwrap_or(0) as f64;
+            let has_had_time = replications.len() as u64 >= MANY_DRAWS.max(for_placements.ceil() as u64);
+            total.kinds.retain(|_, hits| hits.is_avoidable && !(hits.may_be_impossible && has_had_time));
         }
 
         let victims = |evidence: &Evidence| evidence.random_faults.iter().map(|fault| fault.victims).sum::<u64>();

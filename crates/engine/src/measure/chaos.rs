@@ -63,7 +63,7 @@ pub struct ChaosMeter {
     pub injections: Vec<InjectionRecord>,
     /// The random choices of victims. They are set when the run ends.
     pub draws: BTreeMap<FaultId, Draws>,
-    /// The faults whose nemesis has acted by chance, and the strengths that any has set. Set when the run ends.
+    /// The faults whose nemesis has drawn random numbers, and the strengths that any has set. Set when the run ends.
     pub randomly_scripted: Vec<FaultId>,
     pub strengths: BTreeMap<FaultId, Vec<(Time, f64)>>,
     /// [`World::has_nemesis_read_state`], when the run has ended.
