@@ -1,6 +1,6 @@
 //! Writes the formats of `run --export`. See docs/reference/output.md.
 
-pub(crate) mod chaos_mesh;
+mod chaos_mesh;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use gameday_analysis::run::{Run, observe};
+use gameday_analysis::run::{Run, observe, replay};
 use gameday_analysis::scraped_series;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;
@@ -33,15 +33,16 @@ impl Export {
 }
 
 /// Writes the `--export` formats to the results folder. Returns the formats that were skipped because of an
-/// interruption.
+/// interruption, and a sentence about each part of the scenario that a format leaves out.
 pub(crate) fn write(
     folder: &mut Folder,
     args: &RunArgs,
     loaded: &Arc<Loaded>,
     run: &Arc<Run>,
     stop: &'static AtomicBool,
-) -> anyhow::Result<Vec<Export>> {
+) -> anyhow::Result<(Vec<Export>, Vec<String>)> {
     let mut skipped = Vec::new();
+    let mut gaps = Vec::new();
     for &export in Export::value_variants().iter().filter(|export| args.export.contains(export)) {
         let is_wanted = !run.interrupted && !stop.load(Ordering::Relaxed);
         let loaded = Arc::clone(loaded);
@@ -50,11 +51,17 @@ pub(crate) fn write(
         let start_ns = args.export_start.unwrap_or(reports::openmetrics::EPOCH as u64 * 1_000_000_000);
         let work = move || files(export, trace_every, start_ns, &loaded, &run.results, stop);
         match is_wanted.then(|| unless_stopped(stop, work)).flatten().flatten() {
-            Some(files) => files?.into_iter().try_for_each(|(name, bytes)| folder.write(&name, bytes))?,
+            Some(exported) => {
+                let (files, own_gaps) = exported?;
+                for (name, bytes) in files {
+                    folder.write(&name, bytes)?;
+                }
+                gaps.extend(own_gaps);
+            }
             None => skipped.push(export),
         }
     }
-    Ok(skipped)
+    Ok((skipped, gaps))
 }
 
 /// Formats `exports` as the value of `--export`.
@@ -79,8 +86,8 @@ fn unless_stopped<T: Send + 'static>(stop: &AtomicBool, work: impl FnOnce() -> T
     }
 }
 
-/// Builds the files of one export format, or returns `None` if interrupted. If `results` lacks the required data, the
-/// first replication is run again to collect it.
+/// Builds the files of one export format with its gaps, or returns `None` if interrupted. If `results` lacks the
+/// required data, the first replication is run again to collect it.
 fn files(
     export: Export,
     trace_every: u64,
@@ -88,10 +95,11 @@ fn files(
     Loaded { scenario, inputs, .. }: &Loaded,
     results: &Results,
     stop: &AtomicBool,
-) -> Option<anyhow::Result<Files>> {
+) -> Option<anyhow::Result<(Files, Vec<String>)>> {
     let file = |name: &str, text: String| (name.to_owned(), text.into_bytes());
     let start_s = start_ns as f64 / 1e9;
-    Some(Ok(match export {
+    let mut gaps = Vec::new();
+    let files = match export {
         Export::Openmetrics => {
             let counters = observe(scenario, inputs, Count::new(scenario), stop)?.finish(scenario);
             let scraped = scraped_series(scenario, inputs, stop)?;
@@ -121,7 +129,12 @@ fn files(
             let log = observe(scenario, inputs, AccessLogObserver::new(scenario), stop)?.finish();
             vec![file("access.jsonl", reports::access_log::text(&log))]
         }
-        Export::ChaosMesh => vec![file("chaos-mesh.yaml", chaos_mesh::manifest(scenario).0)],
+        Export::ChaosMesh => {
+            let injections = replay(scenario, inputs, 0, &(), stop)?.measure.chaos.injections;
+            let manifest;
+            (manifest, gaps) = chaos_mesh::manifest(scenario, &injections);
+            vec![file("chaos-mesh.yaml", manifest)]
+        }
         #[cfg(feature = "parquet")]
         Export::Parquet => match reports::parquet::files(results) {
             Ok(files) => files.into_iter().map(|(name, bytes)| (format!("parquet/{name}"), bytes)).collect(),
@@ -129,5 +142,6 @@ fn files(
         },
         #[cfg(not(feature = "parquet"))]
         Export::Parquet => unreachable!("the arguments are rejected without the feature"),
-    }))
+    };
+    Some(Ok((files, gaps)))
 }

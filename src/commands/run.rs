@@ -124,8 +124,8 @@ fn conclude(
     if is_unconfirmed && !run.results.troubles.is_empty() {
         console.note("the triggers are inferred, because the runs that would confirm them did not complete");
     }
-    if args.export.contains(&crate::args::Export::ChaosMesh) {
-        export::chaos_mesh::manifest(&loaded.scenario).1.iter().for_each(|gap| console.warning(gap));
+    for gap in &written.export_gaps {
+        console.warning(gap);
     }
     if !written.skipped.is_empty() {
         console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));

@@ -1,40 +1,43 @@
 //! Writes the faults of a scenario as a Chaos Mesh manifest. Nothing is applied to a cluster.
 //!
-//! A single fault becomes an experiment. Several faults become a Workflow that keeps their timing. A comment at the top
-//! of the manifest lists anything that Chaos Mesh cannot inject.
+//! A single fault becomes an experiment. Several faults become a Workflow that keeps their timing. The times are those of
+//! the simulated injections, so a fault that the guard aborted after 2 s lasts for 2 s. A comment at the top of the
+//! manifest lists anything that Chaos Mesh cannot inject.
 //!
 //! Source: Chaos Mesh 2.8, `api/v1alpha1`.
 
 use std::collections::BTreeSet;
 
+use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_spec::schema::{Fault, Scenario, Target};
 use models::spec::{Disruption, Schedule};
 use serde_json::{Value, json};
-use sim_core::SimDuration;
+use sim_core::{SimDuration, Time};
 
 const VERSION: &str = "chaos-mesh.org/v1alpha1";
 
 /// The Kubernetes `kind` and `spec` of a Chaos Mesh experiment.
 type Experiment = (&'static str, Value);
 
-/// Returns the Chaos Mesh manifest, and a sentence about each part of the scenario that could not be exported.
-pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
+/// An experiment with its start and its duration, which is `None` if it is instantaneous.
+type Step = (SimDuration, Option<SimDuration>, Experiment);
+
+/// Returns the Chaos Mesh manifest for the `injections` of a replication, and a sentence about each part of the
+/// scenario that could not be exported.
+pub(crate) fn manifest(scenario: &Scenario, injections: &[InjectionRecord]) -> (String, Vec<String>) {
     let mut steps = Vec::new();
     let mut gaps = Vec::new();
-    for fault in &scenario.faults {
-        let times = match &fault.when {
-            _ if fault.random_duration().is_some() => Err("its duration is random"),
-            Schedule::At(at) => Ok(vec![at.0]),
-            Schedule::Times(times) => Ok(times.0.clone()),
-            _ => Err("only faults at fixed times are exported"),
-        };
-        match times.and_then(|times| Ok((times, experiment(scenario, fault)?))) {
-            Ok((times, own)) => {
-                steps.extend(times.into_iter().map(|at| (at, length(scenario, fault, at), own.clone())))
+    for (index, fault) in scenario.faults.iter().enumerate() {
+        let injections = injections.iter().filter(|record| usize::from(record.fault.0) == index);
+        match fault_steps(scenario, fault, injections) {
+            Ok(own) => {
+                steps.extend(own);
+                gaps.extend(stop_condition(scenario, fault));
             }
             Err(reason) => gaps.push(format!("{} is not exported: {reason}", fault.title())),
         }
     }
+
     let others = [(scenario.releases.len(), "releases"), (scenario.actions.len(), "operator actions")];
     gaps.extend(others.iter().filter(|(count, _)| *count > 0).map(|(_, name)| format!("the {name} are not exported")));
     gaps.extend(steps.is_empty().then(|| "the scenario has no fault that Chaos Mesh can inject".to_owned()));
@@ -57,13 +60,54 @@ fn object(kind: &str, spec: Value) -> Value {
     json!({ "apiVersion": VERSION, "kind": kind, "metadata": { "name": format!("gameday-{hash:08x}") }, "spec": spec })
 }
 
-/// Returns the duration of `fault` when it is injected at time `at`, or `None` if it is instantaneous.
-fn length(scenario: &Scenario, fault: &Fault, at: SimDuration) -> Option<SimDuration> {
-    let is_instant = matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_));
-    (!is_instant).then(|| fault.fixed_duration().unwrap_or(scenario.duration - at.min(scenario.duration)))
+/// One step for each of the `injections` of `fault`, or the reason why there is none.
+fn fault_steps<'a>(
+    scenario: &Scenario,
+    fault: &Fault,
+    injections: impl Iterator<Item = &'a InjectionRecord>,
+) -> Result<Vec<Step>, &'static str> {
+    if fault.random_duration().is_some() {
+        return Err("its duration is random");
+    }
+    if !matches!(fault.when, Schedule::At(_) | Schedule::Times(_)) {
+        return Err("only faults at fixed times are exported");
+    }
+    let experiment = experiment(scenario, fault)?;
+
+    let mut steps = Vec::new();
+    for record in injections {
+        let simulated = record.ended.unwrap_or(Time::ZERO + scenario.duration).since(record.begun);
+        let lasts = (!is_instant(fault)).then(|| simulated.min(fault.fixed_duration().unwrap_or(simulated)));
+        if lasts != Some(SimDuration::ZERO) {
+            steps.push((record.begun.since(Time::ZERO), lasts, experiment.clone()));
+        }
+    }
+
+    if steps.is_empty() {
+        return Err("it was never active in the simulation");
+    }
+    Ok(steps)
 }
 
-fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value {
+fn is_instant(fault: &Fault) -> bool {
+    matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_))
+}
+
+/// Says which condition could end or prevent `fault` in the simulation, but cannot in the cluster.
+fn stop_condition(scenario: &Scenario, fault: &Fault) -> Option<String> {
+    let condition = match (scenario.guard, &fault.until) {
+        (true, Some(_)) => "`guard` and `until`",
+        (true, None) => "`guard`",
+        (false, Some(_)) => "`until`",
+        (false, None) => return None,
+    };
+    let title = fault.title();
+    Some(format!(
+        "{title} is exported without {condition}: it keeps its simulated timing, and nothing stops it earlier"
+    ))
+}
+
+fn workflow(steps: Vec<Step>) -> Value {
     let first = steps.iter().map(|step| step.0).min().unwrap_or_default();
     let mut children = Vec::new();
     let mut templates = Vec::new();

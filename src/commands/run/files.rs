@@ -46,6 +46,8 @@ pub(super) struct Written {
     pub(super) report: Option<PathBuf>,
     /// The exports that were not written because the run was interrupted.
     pub(super) skipped: Vec<Export>,
+    /// A sentence about each part of the scenario that an export leaves out or changes.
+    pub(super) export_gaps: Vec<String>,
     /// The number of PNG files that were not written because the run was interrupted.
     pub(super) skipped_images: usize,
 }
@@ -66,7 +68,7 @@ pub(super) fn write(
     for (name, bytes) in data_files.into_iter().chain(report) {
         folder.write(&name, bytes)?;
     }
-    let skipped = export::write(&mut folder, args, loaded, run, stop)?;
+    let (skipped, export_gaps) = export::write(&mut folder, args, loaded, run, stop)?;
     let timing = json!({ "seconds": seconds, "events_per_second": results.events as f64 / seconds });
     folder.write("timing.json", format!("{timing:#}\n"))?;
     let scenario = data_files::copy(data, scenario, |name, content| match name {
@@ -87,7 +89,7 @@ pub(super) fn write(
     });
     let place = folder.place().to_owned();
     let report = has_report.then(|| place.join(REPORT));
-    Ok(Written { files: folder.finish(manifest)?, place, report, skipped, skipped_images })
+    Ok(Written { files: folder.finish(manifest)?, place, report, skipped, export_gaps, skipped_images })
 }
 
 /// Builds the machine-readable result files, including those that `gameday compare` reads.
