@@ -42,8 +42,7 @@ pub(crate) fn availability(args: &AvailabilityArgs, console: &Console) -> anyhow
         }
     };
     console.caveats([&loaded]);
-    let mut targets = Targets::new(&loaded.scenario, &loaded.inputs);
-    let other_checks = targets.remove_other_checks();
+    let targets = Targets::new(&loaded.scenario, &loaded.inputs);
     let estimation =
         Estimation { scenario: &loaded.scenario, inputs: &loaded.inputs, targets: &targets, replication: 0 };
 
@@ -71,9 +70,6 @@ pub(crate) fn availability(args: &AvailabilityArgs, console: &Console) -> anyhow
     }
     let (mut result, replays) = budget.watch(|stop| threads.install(|| summarise(estimation, &estimate, stop)));
     result.guesses = loaded.guesses.len();
-    result
-        .not_covered
-        .extend(other_checks.iter().map(|name| format!("the check on {name}, which `gameday run` judges")));
 
     let data = format!("{:#}\n", marked(json!(result)));
     match args.format {

@@ -81,18 +81,6 @@ impl Targets {
         &mut self.measures[index]
     }
 
-    /// Removes the checks that cannot be estimated, and returns their names.
-    pub fn remove_other_checks(&mut self) -> Vec<String> {
-        let removed = self.checks.extract_if(.., |(_, quantity)| quantity.is_none());
-        removed
-            .map(
-                |(rule, _)| {
-                    if rule.during == During::Whole { rule.name } else { format!("{} {}", rule.name, rule.during) }
-                },
-            )
-            .collect()
-    }
-
     fn estimated(&self, quantity: &Quantity, estimate: &Estimate<'_>) -> Estimated {
         let unavailability = estimate.unavailability(self.position(quantity).expect("each quantity has a measure"));
         Estimated { unavailability, offset: quantity.offset, factor: quantity.factor }
