@@ -102,7 +102,11 @@ fn each_finding_has_its_line_a_scenario_and_a_tested_remedy() {
         assert!(finding["remedy"]["after"].as_f64() < finding["effect"]["before"].as_f64(), "{finding:#}");
         scratch.write("results/one.diff", finding["remedy"]["diff"].as_str().unwrap());
         scratch.git("apply --check --unidiff-zero results/one.diff");
+        let plain =
+            std::process::Command::new("git").args(["apply", "results/one.diff"]).current_dir(&scratch.0).output();
+        assert!(!plain.unwrap().status.success(), "{finding:#}");
     }
+    assert!(!scratch.read("results/audit/audit.md").contains("-metadata:"));
     assert!(!scratch.read("results/audit/remedies.diff").contains("httpGet"));
     let sarif: Value = serde_json::from_str(&scratch.expect(99, "audit web.yaml --format sarif -q")).unwrap();
     let place = &sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"];

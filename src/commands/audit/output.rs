@@ -146,14 +146,10 @@ fn entry(Finding { point, command, ids }: &Finding<'_>) -> Entry {
     entry = point.position.iter().fold(entry, |entry, own| entry.at(&own.file, own.line));
     entry = entry.with(point.effect.as_ref().map(harm), command.clone());
     if let Some((effect, remedy)) = point.effect.as_ref().zip(point.remedy.as_ref()) {
-        let hunks = remedy
-            .diff
-            .lines()
-            .filter(|line| !["diff --git", "--- ", "new file"].iter().any(|own| line.starts_with(own)));
         entry = entry
             .with_labelled("Remedy", Some(tested(effect, remedy)))
             .with(remedy.confirm.map(str::to_owned), None)
-            .with_diff(hunks);
+            .with_diff(import::layout::targets::shown_lines(&remedy.diff));
         let by_hand = match remedy.overrides.is_empty() {
             true if remedy.has_other_encoding => {
                 "The encoding of the file is not UTF-8, so it cannot be patched.".to_owned()

@@ -21,6 +21,13 @@ const PUNCTUATION: &str = "{}[](),:\"'";
 static LAST_KEY: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r#"["']?[\w./-]+["']?:[ {\[("']*$"#).expect("the pattern is a constant"));
 
+/// A line that has only a key, without indentation.
+static TOP_LEVEL_KEY: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"^[A-Za-z][\w.-]*:\r?\n$").expect("the pattern is a constant"));
+
+/// The end of the header of the hunk that [`with_guard`] adds.
+const GUARD: &str = " apply with --unidiff-zero";
+
 /// The change of `file` from its `old` text, if it had one, as `git apply` takes it. The path counts from the root of the
 /// Git repository. Outside one, it counts from the current folder if that has the file, and otherwise from `root`.
 ///
@@ -31,9 +38,43 @@ pub fn file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> Stri
 }
 
 /// Like [`file_diff`], but safe to show. `git apply --unidiff-zero` takes it, unless a part of a line is hidden.
+/// A plain `git apply` refuses it.
 #[doc(hidden)]
 pub fn redacted_file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> String {
-    with_header(&redacted_hunks(old.unwrap_or_default(), new), file, old.is_none(), root)
+    let old_text = old.unwrap_or_default();
+    with_header(&with_guard(redacted_hunks(old_text, new), old_text, new), file, old.is_none(), root)
+}
+
+/// Adds a hunk that makes a plain `git apply` refuse `hunks`, which have no context.
+///
+/// Git takes a hunk without context for the end of the file. It therefore moves added lines there, but refuses to replace
+/// any other line. The guard replaces a line before the first change, such as `metadata:` or `{`, with itself.
+fn with_guard(hunks: String, old: &str, new: &str) -> String {
+    let unchanged = old.split_inclusive('\n').zip(new.split_inclusive('\n')).take_while(|(old, new)| old == new);
+    let lines = Vec::from_iter(unchanged.map(|(line, _)| line));
+    // Text that is not indented cannot be a part of a value.
+    let is_public = |line: &str| TOP_LEVEL_KEY.is_match(line) || is_layout(line) && !line.trim().is_empty();
+    let key = lines.iter().position(|line| is_public(line) && !old.ends_with(line));
+
+    match key.filter(|_| !hunks.is_empty()) {
+        Some(index) => format!("@@ -{0} +{0} @@{GUARD}\n-{1}+{1}{hunks}", index + 1, lines[index]),
+        None => hunks,
+    }
+}
+
+/// The lines of a [redacted diff](redacted_file_diff) that are of interest to a reader.
+#[doc(hidden)]
+pub fn shown_lines(diff: &str) -> Vec<&str> {
+    let mut shown = Vec::new();
+    let mut lines = diff.lines();
+    while let Some(line) = lines.next() {
+        if line.starts_with("@@") && line.ends_with(GUARD) {
+            lines.nth(1);
+        } else if !["diff --git", "--- ", "new file"].iter().any(|header| line.starts_with(header)) {
+            shown.push(line);
+        }
+    }
+    shown
 }
 
 fn with_header(hunks: &str, file: &Path, is_new: bool, root: &Path) -> String {

@@ -10,7 +10,7 @@ mod edit;
 mod object_change;
 mod template;
 
-pub use self::diff::{file_diff, redacted_file_diff};
+pub use self::diff::{file_diff, redacted_file_diff, shown_lines};
 pub(super) use self::edit::Edit;
 pub use self::edit::Patch;
 use self::object_change::ObjectChange;

@@ -30,7 +30,7 @@ pub use self::unread_files::is_deployment_change;
 pub use super::helm_release::redacted_assignment;
 use super::paths::{Stage, real, shown, stage};
 use super::remedies::Edit;
-pub use super::remedies::{Patch, Remedied, Remedy, file_diff, redacted_file_diff};
+pub use super::remedies::{Patch, Remedied, Remedy, file_diff, redacted_file_diff, shown_lines};
 use super::{Deployment, Input, Inputs, Request, Snapshot, Unfollowed, gather};
 use crate::yaml::Node;
 use crate::{File, ImportError};
