@@ -222,3 +222,15 @@ fn a_program_reads_the_duration_of_a_fault_with_its_own_deserialiser() {
     assert_eq!(json["lasts"], "30s");
     assert_eq!(serde_json::from_value::<language::schema::Fault>(json).unwrap(), fault);
 }
+
+#[test]
+fn every_listed_built_in_text_can_be_read_with_from_source() {
+    let mut rejected = Vec::new();
+    for (name, text) in scenarios::built_in::all() {
+        assert_eq!(scenarios::built_in::text(name), Some(text));
+        if language::schema::Scenario::from_source(&language::text::Source::new(name, text.to_owned())).is_err() {
+            rejected.push(name);
+        }
+    }
+    assert_eq!(rejected, [""; 0]);
+}
