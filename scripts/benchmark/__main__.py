@@ -1,4 +1,4 @@
-"""Measures this build beside the release afe42d22 and other simulation engines, and prints Markdown tables.
+"""Measures this build beside the release c19037f3 and other simulation engines, and prints Markdown tables.
 
 Times are wall-clock medians of interleaved runs. Use an idle Linux or macOS machine. Counting instructions needs
 Valgrind.

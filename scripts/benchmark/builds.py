@@ -7,7 +7,7 @@ from pathlib import Path
 
 from systems import ROOT
 
-BASELINE = "afe42d22"
+BASELINE = "c19037f3"
 
 
 def build(workspace: Path, program: str, *options: str) -> Path:

@@ -1,4 +1,4 @@
-//! Checks that the released functions, the binary and commit afe42d22 simulate the same events.
+//! Checks that the released functions, the binary and the earlier releases simulate the same events.
 
 use std::process::Command;
 
@@ -9,7 +9,7 @@ use crate::support::{digest, load};
 fn digest_of_binary(scenario: &str, overrides: &[&str]) -> String {
     let folder = TempFolder::new("digest", "empty", "");
     let mut command = Command::new(env!("CARGO_BIN_EXE_gameday"));
-    command.current_dir(folder.path()).args(["run", scenario, "--no-report", "--format", "json"]);
+    command.current_dir(folder.path()).args(["run", scenario, "--no-report", "--cap", "1", "--format", "json"]);
     for text in overrides {
         command.args(["--set", text]);
     }
@@ -46,9 +46,13 @@ fn every_newer_setting_has_the_same_digest_through_the_released_functions_and_th
 /// A change to the simulation that is meant to alter a digest removes its line from the fixture, and gives the reason
 /// in the changelog.
 #[test]
-fn library_scenarios_keep_the_digests_of_afe42d22() {
-    let recorded = include_str!("../fixtures/format-3-afe42d22/digests.txt");
-    for line in sampled("scenarios", recorded.lines()) {
+fn library_scenarios_keep_the_digests_of_earlier_releases() {
+    let recorded = [
+        include_str!("../fixtures/format-3-afe42d22/digests.txt"),
+        include_str!("../fixtures/format-3-c19037f3/digests.txt"),
+    ];
+    let lines = std::collections::BTreeSet::from_iter(recorded.iter().flat_map(|text| text.lines()));
+    for line in sampled("scenarios", lines) {
         let [name, expected, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
         assert_eq!(digest(&load(name, &["replications=1"])), expected, "{name}");
     }

@@ -15,10 +15,10 @@ mod afe42d22 {
     include!("../fixtures/format-3-afe42d22/api/mod.rs");
 }
 
-/// What version 0.3.0 added to the offered API.
+/// What commit c19037f3 added to the offered API.
 #[allow(warnings, clippy::all, clippy::disallowed_methods, reason = "generated code")]
-mod version_0_3_0 {
-    include!("../fixtures/format-3-0.3.0/api/mod.rs");
+mod c19037f3 {
+    include!("../fixtures/format-3-c19037f3/api/mod.rs");
 }
 
 mod support {

@@ -15,7 +15,7 @@ fn fixtures() -> PathBuf {
 
 /// Lists the storage format number and folder name of each set of fixtures, starting at format `first`.
 fn formats(first: u32) -> impl Iterator<Item = (u32, String)> {
-    let others = ["c506e471", "afe42d22", "0.3.0"].map(|writer| (3, format!("format-3-{writer}")));
+    let others = ["c506e471", "afe42d22", "c19037f3"].map(|writer| (3, format!("format-3-{writer}")));
     (first..=CURRENT).map(|format| (format, format!("format-{format}"))).chain(others)
 }
 
