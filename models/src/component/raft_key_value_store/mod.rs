@@ -277,7 +277,11 @@ impl StoreState {
             PEEK => self.respond(env, id),
             GET => self.group.step(member, Input::Read(id)),
             _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.respond(env, id),
-            _ if !self.is_repeatable(operation) => {}
+            _ if !self.is_repeatable(operation) => {
+                if operation.held_by.is_none() && entry.is_none() && accepted_by != leader {
+                    env.note_mechanism(Mechanism::LostWrite);
+                }
+            }
             // Do not retry a write that a leader accepted before it stalled or paused. That leader is still
             // connected, so nothing signals the failure.
             _ if accepted_by.is_some_and(|by| hangs(by) && self.group.reaches(member, by)) => {}

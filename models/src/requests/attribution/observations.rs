@@ -39,6 +39,8 @@ pub enum Mechanism {
     PausedMember(ComponentId),
     /// An operation waits at a member of this store that does not know its leader.
     IsolatedMember(ComponentId),
+    /// A write to this store is lost with its leader, and its client does not repeat it.
+    LostWrite(ComponentId),
     /// A fault slows this component down so much that its real servers may not keep up.
     SaturatedServer(ComponentId),
     /// An autoscaler queries this service for a metric.

@@ -105,6 +105,10 @@ impl Analysis<'_> {
                 root.evidence.push(as_evidence(found));
             }
         }
+
+        if let Some(root) = chain.last_mut().filter(|_| incident.failed > 0) {
+            root.evidence.extend(self.lost_writes(id));
+        }
     }
 
     /// Says what the analysis of a release did, if the release or its stalled rollout is at the root.

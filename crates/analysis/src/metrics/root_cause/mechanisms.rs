@@ -70,6 +70,13 @@ impl Analysis<'_> {
         cause.is_some_and(|cause| chain.push(cause, at)) || is_late && self.extend_at(chain, Kind::Network, at)
     }
 
+    /// Says that writes to a store were lost with its leader, and names the setting that would repeat them.
+    pub(super) fn lost_writes(&self, id: ComponentId) -> Option<Evidence> {
+        self.mechanism(|mechanism| (mechanism == Mechanism::LostWrite(id)).then_some(()))?;
+        let text = "writes that are lost with the leader time out, because `retry_writes` is false";
+        Some(Evidence::Seen(text.to_owned()))
+    }
+
     /// Returns a cause if the autoscaler of a service does not see its load.
     pub(super) fn misled_autoscaler(&self, id: ServiceId) -> Option<Cause> {
         let at = Part::Service(id);
