@@ -15,7 +15,7 @@ mod study;
 mod suite;
 mod verify;
 
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::PathBuf;
 
 #[cfg(feature = "mcp")]
@@ -169,6 +169,10 @@ fn threads(text: &str) -> Result<NonZeroUsize, String> {
     Ok(threads)
 }
 
+fn replication(text: &str) -> Result<NonZeroU32, &'static str> {
+    text.parse().map_err(|_| "must be the number of a replication; the first is 1")
+}
+
 /// The format of standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
@@ -196,12 +200,16 @@ pub(crate) struct RunArgs {
     /// Random seed (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Number of independent replications (overrides the scenario); `auto` adds them until the checks are decided
+    /// Exact number of replications; `auto` runs as many as `gameday test` [default: the verdict gets as many as about
+    /// 2 s of CPU time allow]
     #[arg(help_heading = RUNS, long, value_name = "N|auto")]
     pub(crate) reps: Option<Repetitions>,
-    /// With --reps auto: maximum number of replications [default: 200, or 1000 with random faults]
-    #[arg(help_heading = RUNS, long, value_name = "N", requires = "reps", value_parser = clap::value_parser!(u32).range(2..))]
+    /// Maximum number of replications [default: 200, or 1000 with --reps auto]
+    #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) cap: Option<u32>,
+    /// Run only this replication, counted from 1; the verdict and all files describe it
+    #[arg(help_heading = RUNS, long, value_name = "N", value_parser = replication, conflicts_with_all = ["reps", "cap"])]
+    pub(crate) replication: Option<NonZeroU32>,
     /// Simulated time, such as 90s or 1h30min (overrides the scenario)
     #[arg(help_heading = RUNS, long, value_name = "DURATION")]
     pub(crate) duration: Option<SimDuration>,
@@ -250,7 +258,7 @@ pub(crate) struct RunArgs {
     pub(crate) github_summary: Option<PathBuf>,
     /// Check on three seeds whether your changes fix a built-in outage within its replica budget; writes no results
     #[arg(help_heading = CHECKS, long)]
-    #[arg(conflicts_with_all = ["seed", "reps", "duration", "rules", "out", "open", "export", "trace_every", "export_start", "junit", "github_summary"])]
+    #[arg(conflicts_with_all = ["seed", "reps", "cap", "replication", "duration", "rules", "out", "open", "export", "trace_every", "export_start", "junit", "github_summary"])]
     pub(crate) task: bool,
     /// Exit with code 0 even if the run fails
     #[arg(help_heading = CHECKS, long)]
@@ -387,6 +395,12 @@ pub(crate) struct PlayArgs {
     /// Simulate from the start after each action, instead of from a checkpoint
     #[arg(long)]
     pub(crate) no_shortcuts: bool,
+    /// Play this replication, counted from 1 [default: the first]
+    #[arg(help_heading = RUNS, long, value_name = "N", value_parser = replication)]
+    pub(crate) replication: Option<NonZeroU32>,
+    /// Random seed (overrides the scenario)
+    #[arg(help_heading = RUNS, long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
 }

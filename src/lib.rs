@@ -48,6 +48,7 @@ mod logging;
 mod progress;
 mod project;
 mod reference;
+mod replication;
 mod results_folder;
 mod scenario_files;
 mod shell_command;

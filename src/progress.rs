@@ -18,6 +18,9 @@ pub(crate) struct Reporter {
 struct State {
     /// The completed fraction and the event count of each replication.
     replications: Vec<(f64, u64)>,
+    /// The sums of those fractions and counts.
+    done: f64,
+    events: u64,
     begun: Instant,
     display: Display,
 }
@@ -38,7 +41,7 @@ impl Reporter {
             ProgressStyle::Auto | ProgressStyle::Plain => Display::Plain(Pace::default()),
         };
         let replications = vec![(0.0, 0); replications as usize];
-        Reporter { state: Mutex::new(State { replications, begun: Instant::now(), display }) }
+        Reporter { state: Mutex::new(State { replications, done: 0.0, events: 0, begun: Instant::now(), display }) }
     }
 
     /// Clears the progress bar.
@@ -53,20 +56,36 @@ impl Reporter {
 }
 
 impl Progress for Reporter {
+    fn planned(&self, replications: u32) {
+        let Ok(mut state) = self.state.lock() else { return };
+        state.replications.resize(replications as usize, (0.0, 0));
+        if let Display::Plain(pace) = &mut state.display {
+            pace.tenths = 0;
+        }
+    }
+
     fn advanced(&self, replication: u32, share: f64, events: u64) {
         let Ok(mut state) = self.state.lock() else { return };
-        state.replications[replication as usize] = (share, events);
-        let share = state.replications.iter().map(|(share, _)| share).sum::<f64>() / state.replications.len() as f64;
-        let events: u64 = state.replications.iter().map(|(_, events)| events).sum();
+        let before = std::mem::replace(&mut state.replications[replication as usize], (share, events));
+        state.done += share - before.0;
+        state.events = state.events + events - before.1;
+
+        let planned = state.replications.len();
+        let share = state.done / planned as f64;
+        let mut message = format!("{} events", millions(state.events));
+        if planned > 1 {
+            message = format!("{} of {planned} replications  {message}", (state.done + 1e-6).floor());
+        }
+
         let elapsed = state.begun.elapsed();
         match &mut state.display {
             Display::Bar(bar) => {
                 bar.set_position((share * BAR_STEPS as f64) as u64);
-                bar.set_message(format!("{} events", millions(events)));
+                bar.set_message(message);
             }
             Display::Plain(pace) => {
                 if pace.is_due(elapsed, share) {
-                    print_line(share, &format!("{} events", millions(events)));
+                    print_line(share, &message);
                 }
             }
             Display::Nothing => {}

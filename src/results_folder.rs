@@ -85,15 +85,19 @@ impl Folder {
         Ok(Folder { place: place.to_owned(), kind, partial, files: BTreeSet::new() })
     }
 
-    /// Returns the folder to which an interrupted run should be written. If the destination already holds complete
+    /// Returns an empty folder to which an interrupted run should be written. If the destination already holds complete
     /// results, that is a sibling folder with the suffix `-interrupted`.
     pub(crate) fn for_unfinished(self) -> anyhow::Result<Folder> {
-        if !self.has_complete_results() {
-            return Ok(self);
+        let mut place = self.place.clone();
+        if self.has_complete_results() {
+            let mut name = place.file_name().unwrap_or_default().to_owned();
+            name.push("-interrupted");
+            place.set_file_name(name);
         }
-        let mut name = self.place.file_name().unwrap_or_default().to_owned();
-        name.push("-interrupted");
-        Folder::begin(&self.place.with_file_name(name), self.kind)
+
+        let kind = self.kind;
+        drop(self);
+        Folder::begin(&place, kind)
     }
 
     /// Whether the destination holds complete results.

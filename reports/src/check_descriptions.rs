@@ -46,7 +46,8 @@ pub(crate) fn limits(target: &str, unit: &str) -> Vec<f64> {
 
 /// Formats the observed value of a check in `results`, with its margin of error if `margin` is set.
 pub(crate) fn observed(results: &Results, check: &Check, margin: bool) -> String {
-    let is_in = |value| failed_request_latency::is_in_mean(&check.figure, value, check.high, results.replications);
+    let replications = results.sample().replications;
+    let is_in = |value| failed_request_latency::is_in_mean(&check.figure, value, check.high, replications);
     let text = failed_request_latency::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
     text.map_or_else(|| format_value(check, margin), str::to_owned)
 }

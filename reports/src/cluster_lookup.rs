@@ -18,7 +18,7 @@ use crate::{format, metrics_by_subject};
 #[derive(Clone, Debug)]
 pub(crate) struct Fleet<'a> {
     pub(crate) service: &'a str,
-    /// The desired replicas over time in the first replication; empty if they were not recorded.
+    /// The desired replicas over time in the described replication; empty if they were not recorded.
     pub(crate) desired: &'a [f64],
     /// The metrics, in the order of [`FLEET`].
     pub(crate) values: [Option<&'a MetricValue>; FLEET.len()],
@@ -91,6 +91,13 @@ pub(crate) struct HealingOutcomes {
 impl HealingOutcomes {
     pub(crate) fn tried(&self) -> f64 {
         self.succeeded + self.failed + self.unfinished
+    }
+
+    /// Turns these means over a number of `replications` into their totals.
+    pub(crate) fn total(&self, replications: u32) -> HealingOutcomes {
+        let [succeeded, failed, unfinished] =
+            [self.succeeded, self.failed, self.unfinished].map(|mean| (mean * f64::from(replications.max(1))).round());
+        HealingOutcomes { succeeded, failed, unfinished, ..self.clone() }
     }
 
     /// Returns a suffix such as ", 10 in progress" if any actions were unfinished at the end of the run, or else an

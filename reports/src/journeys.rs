@@ -35,7 +35,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     sentences
 }
 
-/// The funnel of the first replication.
+/// The funnel of the described replication.
 pub(crate) struct FunnelTable {
     pub(crate) steps: Vec<String>,
     /// Each column with its heading.

@@ -52,9 +52,10 @@ pub fn summary(results: &Results, command: &str) -> String {
     }
     let _ = write!(
         text,
-        "</details>\n\n`{}` · seed {} · digest {:016x}\n",
+        "</details>\n\n`{}` · seed {} · {} · digest {:016x}\n",
         command.replace('`', "'"),
         results.seed,
+        crate::summary::sample::text(results),
         results.digest
     );
     text
@@ -156,7 +157,7 @@ mod tests {
 
         **1 of 4 checks failed. crowd SLO, during faults: 68.2% of requests succeeded within 250ms (target: at least 99.9%).**
 
-        - Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
+        - Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; replication 1 is described. Preceded by: the fault Crash stock.
         - 2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
         - Metrics exclude a warm-up of 1 min.
 
@@ -188,7 +189,7 @@ mod tests {
 
         </details>
 
-        `gameday run x.ron` · seed 42 · digest 123456789abcdef0
+        `gameday run x.ron` · seed 42 · 5 replications · digest 123456789abcdef0
         ");
     }
 }

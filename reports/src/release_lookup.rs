@@ -21,7 +21,7 @@ pub(crate) struct Release<'a> {
     promoted: Option<&'a MetricValue>,
     rolled_back: Option<&'a MetricValue>,
     replications: u32,
-    /// Why the release was rolled back or stalled in the first replication, if known.
+    /// Why the release was rolled back or stalled in the described replication, if known.
     pub(crate) reason: Option<String>,
     /// The reported incidents that this release triggered. The flag is true if the trigger is confirmed rather than
     /// inferred.

@@ -39,6 +39,9 @@ pub struct Outcome {
     pub status: Status,
     /// The number of replications. It is 0 if the test did not run.
     pub replications: u32,
+    /// How rare a harm the replications could have missed, if the scenario passes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<String>,
     /// The results of the checks.
     pub checks: Vec<Check>,
     /// Why the test does not pass, as clauses.
@@ -99,6 +102,11 @@ pub fn requirement(check: &Check) -> String {
 }
 
 impl Outcome {
+    /// The number of replications, with the bound of a pass.
+    pub(crate) fn sample(&self) -> String {
+        self.claim.clone().unwrap_or_else(|| self.replications.to_string())
+    }
+
     /// The outcome of a test that has not run.
     pub fn new(name: &str, file: &str) -> Outcome {
         Outcome {
@@ -106,6 +114,7 @@ impl Outcome {
             file: file.to_owned(),
             status: Status::Inconclusive,
             replications: 0,
+            claim: None,
             checks: Vec::new(),
             reasons: Vec::new(),
             changes: Vec::new(),
@@ -164,8 +173,11 @@ impl Suite {
         };
         let mut text = String::new();
         for test in &self.tests {
-            let runs =
-                if test.replications > 1 { format!(" ({} replications)", test.replications) } else { String::new() };
+            let runs = match &test.claim {
+                Some(claim) => format!(" ({claim})"),
+                None if test.replications > 1 => format!(" ({} replications)", test.replications),
+                None => String::new(),
+            };
             // Writing to a String cannot fail.
             let _ = writeln!(text, "{}{runs}", title(test));
         }
@@ -218,7 +230,7 @@ impl Suite {
         }
         text.push_str("<details><summary>Tests</summary>\n\n| Test | Result | Replications |\n|---|---|---|\n");
         for test in self.tests.iter().take(MARKDOWN_MAX.1) {
-            let _ = writeln!(text, "| {} | {} | {} |", plain(&test.name), test.status.words().0, test.replications);
+            let _ = writeln!(text, "| {} | {} | {} |", plain(&test.name), test.status.words().0, test.sample());
         }
         let more = self.tests.len().saturating_sub(MARKDOWN_MAX.1);
         text.extend((more > 0).then(|| format!("| {more} more | | |\n")));

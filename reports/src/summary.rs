@@ -11,6 +11,7 @@ pub(crate) mod monitoring;
 pub(crate) mod releases_and_dora;
 pub(crate) mod requests;
 pub(crate) mod root_cause;
+pub(crate) mod sample;
 pub(crate) mod trigger;
 pub(crate) mod verdict;
 
@@ -62,6 +63,7 @@ pub(crate) fn summarise(results: &Results) -> Summary {
     sentences.extend(large_backlog);
     sentences.extend(incident::sentences(results));
     sentences.extend(objections);
+    sentences.extend(sample::described(results));
     sentences.extend(data_anomalies::lost(results));
     sentences.push(requests::sentence(results));
     sentences.extend(crate::journeys::sentences(results));
@@ -221,12 +223,6 @@ fn on_average(results: &Results) -> &'static str {
     if results.replications > 1 { " on average" } else { "" }
 }
 
-/// Returns " in the first replication" if the run has several replications. The phrase qualifies values that are
-/// recorded only in the first one.
-fn in_first(results: &Results) -> &'static str {
-    if results.replications > 1 { " in the first replication" } else { "" }
-}
-
 /// Returns the traffic time series of the whole run. If there is none and the run has only one workload, returns that
 /// workload's series.
 pub(crate) fn total_traffic(results: &Results) -> Option<&Series> {
@@ -274,7 +270,7 @@ mod tests {
     #[test]
     fn summary_describes_an_outage() {
         insta::assert_snapshot!(summary_text(&run_fixtures::outage()), @"
-        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
+        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; replication 1 is described. Preceded by: the fault Crash stock.
         2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
         Metrics exclude a warm-up of 1 min.
         ");

@@ -181,7 +181,7 @@ mod tests {
 
         INCIDENT  0:10:00 to 0:15:00 (5 min), recovered
           Impact        30% error rate in workload crowd
-          Replications  5 of 5 had an incident; one of them is described
+          Replications  5 of 5 had an incident; replication 1 is described
           Preceded by   the fault Crash stock
 
         REQUESTS  10,267,055 in 5 replications (1,180 req/s), 277,300 failed (2.70%)

@@ -48,7 +48,7 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
         ConditionKind::NoEffect => "a fault, action or peak had no effect",
         ConditionKind::Gap => "depends on something that is not modelled",
         ConditionKind::Calibration => "the scenario does not match its recording",
-        ConditionKind::Chance => "a random fault had too few draws",
+        ConditionKind::Chance => "a fault could hit something else in another run",
         ConditionKind::Unknown => "depends on an unknown",
         _ => "the run was stopped early",
     }
@@ -65,7 +65,7 @@ pub(crate) fn requirement(results: &Results, Condition { kind, harm, subject, ..
         ConditionKind::Overload => format!("the messages of {subject} do not pile up"),
         ConditionKind::SteadyState => format!("the steady state {subject} holds"),
         ConditionKind::Abort => "the guard does not abort the experiment".to_owned(),
-        ConditionKind::Chance => format!("the random fault {subject} has enough draws"),
+        ConditionKind::Chance => format!("the fault {subject} hits every kind of victim"),
         ConditionKind::NoEffect if results.figure("workload", subject, "requests").is_some() => {
             format!("the run includes the peak of {subject}")
         }

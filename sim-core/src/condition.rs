@@ -38,7 +38,7 @@ pub enum ConditionKind {
     Incomplete,
     /// The verdict changes within the range of an unknown.
     Unknown,
-    /// A random fault has had too few draws, or has never hit some kind of victim.
+    /// A random fault has never hit some kind of victim.
     Chance,
 }
 

@@ -81,6 +81,8 @@ pub mod queue;
 pub mod results;
 pub mod rng;
 pub mod root_cause;
+#[doc(hidden)]
+pub mod sample;
 pub mod search;
 mod settings_error;
 pub mod sim;
@@ -93,6 +95,8 @@ pub mod text;
 pub mod time;
 pub mod trigger;
 pub mod units;
+#[doc(hidden)]
+pub mod work;
 pub mod ziggurat;
 pub mod zipf;
 

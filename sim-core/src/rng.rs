@@ -62,6 +62,12 @@ impl Seed {
         if index == 0 { self } else { Seed(mix(self.0 ^ mix(u64::from(index)))) }
     }
 
+    /// The number from which [`new`](Seed::new) creates this seed.
+    #[doc(hidden)]
+    pub const fn number(self) -> u64 {
+        self.0
+    }
+
     /// Derives the stream called `name`. The same seed and name always give the same stream.
     pub fn stream(self, name: &str) -> Rng {
         let mut key = [0; 32];

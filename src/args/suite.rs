@@ -32,13 +32,16 @@ pub(crate) struct TestArgs {
     /// Print the names of the tests without running them
     #[arg(help_heading = SELECTION, long, conflicts_with_all = ["update", "watch", "junit", "github_summary"])]
     pub(crate) list: bool,
+    /// Override a field in every scenario, such as services.shop.replicas=20, and skip the snapshots; repeatable
+    #[arg(help_heading = SELECTION, long, value_name = "PATH=VALUE", conflicts_with = "update")]
+    pub(crate) set: Vec<String>,
     /// Write the snapshots, and delete those of tests that no longer exist
     #[arg(help_heading = SNAPSHOTS, long)]
     pub(crate) update: bool,
     /// Allowed relative difference of each number from its snapshot
     #[arg(help_heading = SNAPSHOTS, long, value_name = "PERCENT", default_value = "5%")]
     pub(crate) tolerance: Ratio,
-    /// Maximum number of replications of a test [default: 200, or 1000 with random faults]
+    /// Maximum number of replications of a test [default: 1000]
     #[arg(help_heading = WORK, long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) cap: Option<u32>,
     /// Run the tests again whenever one of their files changes

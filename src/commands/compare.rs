@@ -211,11 +211,14 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let assessed = StudyAssessment::new(plan, &samples, &results);
     let mut ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
     ranking.baseline = Some(0);
-    let answer = if is_choice(args, &ranking) {
+    let mut answer = if is_choice(args, &ranking) {
         answer::choice(&ranking, &gate)
     } else {
         answer::answer(&ranking, &gate, (verdict(args, &results, &gate), &worse_metrics(args, &results)))
     };
+    if let Some(claim) = gate.claim() {
+        answer.reason("Sample", &claim);
+    }
     let addition = Addition {
         verdicts: Vec::new(),
         ranking: ranking.clone(),
@@ -227,6 +230,13 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let print = || show(&results, &ranking, &gate, args, console);
     if let exit @ Exit::Interrupted = save_and_print(&results, (plan, addition), place, console, print)? {
         return Ok(exit);
+    }
+
+    // Without a clear winner, the last variant is the proposed change.
+    let winner = ranking.choice().unwrap_or(observed.len() - 1);
+    if !observed[winner].checks.is_empty() {
+        let Variant { file, set, .. } = &variants(args)?[winner];
+        console.note(&crate::study::confirmation(file, &[args.common(), set.clone()].concat()));
     }
     Ok(exit(args, &results, &gate, console))
 }

@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::results_folder::{self, PLAN};
 use crate::stored_results::Simulator;
 use crate::stored_results::sweep::{self, StoredPlan};
-use crate::study::{StudyFolder, cell_files, conclude_sweep};
+use crate::study::{StudiedScenario, StudyFolder, cell_files, conclude_sweep};
 
 pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit> {
     let first = &args.folders[0];
@@ -48,7 +48,7 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
         ),
         Finished::Stopped => bail!("the merge stopped unexpectedly"),
     };
-    conclude_sweep((plan, &samples, &results), to, (args.format, &args.gate), console)
+    conclude_sweep((plan, &samples, &results), (&StudiedScenario::unknown(), to), (args.format, &args.gate), console)
 }
 
 fn read_plan(path: &Path) -> anyhow::Result<StoredPlan> {

@@ -21,14 +21,15 @@ use crate::args::PlayArgs;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::stored_results::data_files;
-use crate::{browser, extension_file};
+use crate::{browser, extension_file, replication};
 
 /// The wall-clock time for which the server simulates before it responds to a request from the page.
 const SLICE: Duration = Duration::from_millis(100);
 
 pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
-    let mut session = match Session::open(&args.file, &args.overrides.all()) {
-        Ok(session) => session.with_shortcuts(!args.no_shortcuts),
+    let opened = overrides(args).and_then(|overrides| Ok((Session::open(&args.file, &overrides)?, overrides)));
+    let (mut session, overrides) = match opened {
+        Ok((session, overrides)) => (session.with_shortcuts(!args.no_shortcuts), overrides),
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
             return Ok(Exit::Invalid);
@@ -43,19 +44,32 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
         console.note(&format!("{error}; open the URL manually"));
     }
     for (request, reply) in requests {
-        let answer = Failure::catch(|| answer(&mut session, &request, args)).unwrap_or_else(|failure| {
-            session.restart();
-            Err(failure.into())
-        });
+        let answer =
+            Failure::catch(|| answer(&mut session, &request, (&args.file, &overrides))).unwrap_or_else(|failure| {
+                session.restart();
+                Err(failure.into())
+            });
         // Sending fails if the page has been closed, which is harmless.
         let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
     }
     anyhow::bail!("the HTTP server stopped unexpectedly")
 }
 
+/// The values of `--set` that all options amount to.
+fn overrides(args: &PlayArgs) -> Result<Vec<String>, Diagnostics> {
+    let mut overrides = args.overrides.all();
+    overrides.extend(args.seed.map(|seed| format!("seed={seed}")));
+
+    if let Some(number) = args.replication {
+        let seed = gameday_analysis::load(&args.file, &overrides)?.scenario.seed;
+        overrides.extend(replication::overrides(seed, number));
+    }
+    Ok(overrides)
+}
+
 #[expect(clippy::disallowed_types, reason = "the wall clock only decides when to respond")]
-fn answer(session: &mut Session, request: &[u8], args: &PlayArgs) -> anyhow::Result<Value> {
-    let file = Path::new(&args.file);
+fn answer(session: &mut Session, request: &[u8], origin: (&str, &[String])) -> anyhow::Result<Value> {
+    let file = Path::new(origin.0);
     let request: Value = serde_json::from_slice(request)?;
     let error_response = |found: Diagnostics| json!({ "error": found.render(false), "diagnostics": found });
     let command = &request["command"];
@@ -69,7 +83,7 @@ fn answer(session: &mut Session, request: &[u8], args: &PlayArgs) -> anyhow::Res
         Some("save_changes") => {
             let path = unused_path(file);
             let comment = "The changes of a `gameday play` session.";
-            extension_file::save(&path, (&args.file, &args.overrides.all()), &session.text(), comment)?;
+            extension_file::save(&path, origin, &session.text(), comment)?;
             json!({ "saved": path.display().to_string() })
         }
         Some("choices") => {

@@ -4,6 +4,7 @@
 pub(super) mod ci;
 mod files;
 mod outage_exercise;
+mod sampling;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -13,13 +14,14 @@ use std::time::Instant;
 use std::{io, slice};
 
 use gameday_analysis::built_in;
-use gameday_analysis::report::{self, Report};
+use gameday_analysis::report::{self, Report, SampledReport};
 use gameday_analysis::run::Run;
 use gameday_api::summary;
 use gameday_spec::Loaded;
 use gameday_spec::text::{Diagnostics, Source};
 use reports::terminal;
 use sim_core::results::{Results, Score, Verdict};
+use sim_core::sample::Sample;
 
 use self::files::{Finished, Written};
 use crate::args::{Format, ProgressStyle, Repetitions, RunArgs};
@@ -36,9 +38,13 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
         args.export_start.is_none() || args.export.iter().any(|export| export.has_start()),
         "--export-start needs --export openmetrics, grafana or otlp"
     );
-    anyhow::ensure!(args.cap.is_none() || args.reps == Some(Repetitions::Auto), "--cap needs --reps auto");
-    let mut loaded = match load(&args.file, &args.all_overrides()) {
-        Ok(loaded) => loaded,
+    anyhow::ensure!(
+        args.cap.is_none() || args.reps.and_then(Repetitions::times).is_none(),
+        "--reps N is exact, so it takes no --cap; use --reps auto, or leave out one of them"
+    );
+    let loaded = load(&args.file, &args.all_overrides());
+    let (seed, mut loaded) = match loaded.and_then(|all| Ok((all.scenario.seed, sampling::select(all, args)?))) {
+        Ok(selected) => selected,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
             return Ok(Exit::Invalid);
@@ -53,37 +59,48 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let stop = interrupt::listen()?;
     // Check the output paths first, so that a long run does not end in a write error.
     let place = args.out.clone().unwrap_or_else(|| default_folder(args));
-    let folder = Folder::begin(&place, Kind::Run)?;
+    let mut folder = Folder::begin(&place, Kind::Run)?;
     ci::check(args, &place)?;
+
     let begun = Instant::now();
-    let Report { mut run, records, assessment, .. } = simulate_until_decided(&mut loaded, args, console, stop)?;
+    let SampledReport { mut run, assessment, mut explanation, events } =
+        sampling::simulate((&loaded, seed), args, &mut folder, console, stop)?;
     let seconds = begun.elapsed().as_secs_f64();
-    console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
-    let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
+    console.detail(&format!("{seconds:.2} s, {:.1} million events/s", events as f64 / seconds / 1e6));
+    if args.reps == Some(Repetitions::Auto) {
+        loaded.scenario.replications = loaded.scenario.replications.max(run.results.replications);
+    }
+
+    let is_unconfirmed = args.confirm_cause
+        && (run.interrupted || !confirm(&loaded, [&mut explanation, &mut run.results], args, console, stop)?);
     let mut verdict = assessment.verdict();
     if loaded.scenario.has_scorecard() && !run.interrupted {
         let scores = score(&loaded, &run, args, console, stop)?;
         verdict = gameday_experiments::scorecard::verdict(&loaded, &assessment, &scores);
+        gameday_experiments::scorecard::attach(&loaded, &mut explanation, scores.clone());
         gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
     }
-    let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), records, seconds };
-    let run = &finished.run;
+
+    let mut summary = summary::object(&run);
+    summary["sample"] = summary::sample_object(&assessment, &explanation);
+    let finished =
+        Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), explanation, summary, seconds, events };
+    let Finished { run, explanation, summary, .. } = &finished;
     // The summary comes first, because the charts take longer than a small run. If either fails, the other is still wanted.
     let printed = console.result(&match args.format {
-        Format::Json => format!("{}\n", summary::object(run)),
+        Format::Json => format!("{summary}\n"),
         Format::Human if console.is_verbose() => {
-            console.fit(|width, color| terminal::summary(&run.results, width, color))
+            console.fit(|width, color| terminal::summary(explanation, width, color))
         }
-        Format::Human => console.fit(|width, color| terminal::brief(&run.results, width, color)),
+        Format::Human => console.fit(|width, color| terminal::brief(explanation, width, color)),
     });
     let written = files::write(folder, args, &finished, stop);
-    let written_for_ci = ci::write(args, run);
+    let written_for_ci = ci::write(args, run, explanation);
     printed?;
-    let remedy = if args.reps == Some(Repetitions::Auto) { "raise --cap" } else { "add --reps auto" };
-    if assessment.needs_replications() && !run.interrupted {
+
+    if assessment.needs_replications() && !run.interrupted && args.replication.is_none() {
+        let remedy = if args.reps == Some(Repetitions::Auto) { "raise --cap" } else { "use --reps auto" };
         console.note(&format!("more replications may decide the verdict: {remedy}"));
-    } else if assessment.needs_confirmation() && !run.interrupted {
-        console.note(&format!("this verdict rests on few draws, and may be luck: to confirm it, {remedy}"));
     }
     if Path::new(&args.file).is_file() {
         note_experiments(args, console);
@@ -107,7 +124,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
 /// the output folder that the user requested.
 fn conclude(
     args: &RunArgs,
-    Finished { loaded, run, .. }: &Finished,
+    Finished { loaded, explanation, .. }: &Finished,
     (written, wanted): (&Written, &Path),
     is_unconfirmed: bool,
     console: &Console,
@@ -116,12 +133,12 @@ fn conclude(
         Some(page) => console.report(page),
         None => console.note(&format!("Results {}", written.place.display())),
     }
-    suggest_next(args, run, console);
+    suggest_next(args, explanation, console);
     if needs_estimate(&loaded.scenario) && args.file != STANDARD_INPUT {
         let command = shell_command::suggested("availability", &args.file, &args.all_overrides());
         console.note(&format!("a run covers only the `duration`; for the long run, use `{command}`"));
     }
-    if is_unconfirmed && !run.results.troubles.is_empty() {
+    if is_unconfirmed && !explanation.troubles.is_empty() {
         console.note("the triggers are inferred, because the runs that would confirm them did not complete");
     }
     for gap in &written.export_gaps {
@@ -168,30 +185,56 @@ fn needs_estimate(scenario: &gameday_spec::schema::Scenario) -> bool {
     scenario.estimate_over.is_some() || shortest.is_some_and(|interval| interval > scenario.duration)
 }
 
-/// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.
-fn suggest_next(args: &RunArgs, run: &Run, console: &Console) {
-    if run.results.troubles.is_empty() || args.file == STANDARD_INPUT {
+/// Suggests how to fix the incidents of a run, if it had any, how to open their replication, and how to confirm their
+/// triggers.
+fn suggest_next(args: &RunArgs, explanation: &Results, console: &Console) {
+    if args.file == STANDARD_INPUT {
         return;
     }
+
     let suggested = |subcommand| shell_command::suggested(subcommand, &args.file, &args.all_overrides());
-    console.next(&suggested("advise"));
-    if !args.confirm_cause && run.results.troubles.iter().any(|incident| incident.trigger.is_some()) {
-        console.note(&format!("Confirm {} --confirm-cause", suggested("run")));
+    let with_replication = |number: u32| {
+        let mut overrides = args.all_overrides();
+        overrides.retain(|setting| !setting.starts_with("replications="));
+        format!("{} --replication {number}", shell_command::suggested("run", &args.file, &overrides))
+    };
+
+    if !explanation.troubles.is_empty() {
+        console.next(&suggested("advise"));
+    }
+    let Sample { replications, described, .. } = explanation.sample();
+    if replications > 1 && (described > 0 || explanation.verdict() == Verdict::Fail) {
+        console.note(&format!("Replay  {}", with_replication(described + 1)));
+    }
+    if !args.confirm_cause && explanation.troubles.iter().any(|incident| incident.trigger.is_some()) {
+        let run = if described > 0 || args.reps.is_some() { with_replication(described + 1) } else { suggested("run") };
+        console.note(&format!("Confirm {run} --confirm-cause"));
     }
 }
 
 /// Tests the trigger of each incident by counterfactual runs. Returns false if they were interrupted.
 fn confirm(
     loaded: &Loaded,
-    run: &mut Run,
+    [explanation, stated]: [&mut Results; 2],
     args: &RunArgs,
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<bool> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
-    let confirm =
-        || gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
-    let is_complete = threads::pool(args.threads)?.install(confirm);
+    let confirm = |results: &mut Results| {
+        gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, results, &reporter, stop)
+    };
+    let replication = |results: &Results| results.triggers().first().map(|attribution| attribution.replication);
+
+    let is_complete = threads::pool(args.threads)?.install(|| {
+        if replication(explanation) != replication(stated) {
+            return confirm(explanation) && confirm(stated);
+        }
+
+        let is_complete = confirm(stated);
+        explanation.set_triggers(&stated.triggers());
+        is_complete
+    });
     reporter.finish();
     Ok(is_complete)
 }
@@ -232,25 +275,6 @@ fn note_experiments(args: &RunArgs, console: &Console) {
         let option = format!("--experiment {}", shell_command::quoted(&name));
         console
             .note(&format!("this run has none of the scenario's experiments: add `{option}`, or use `gameday test`"));
-    }
-}
-
-/// Runs the scenario. With `--reps auto`, raises its `replications` until more would not change the verdict.
-fn simulate_until_decided(
-    loaded: &mut Loaded,
-    args: &RunArgs,
-    console: &Console,
-    stop: &AtomicBool,
-) -> anyhow::Result<Report> {
-    loop {
-        let report = simulate(loaded, args.threads, args.progress, console, stop)?;
-        let may_add = args.reps == Some(Repetitions::Auto) && !report.run.interrupted;
-        let Some(replications) = report.assessment.next_replications(args.cap).filter(|_| may_add) else {
-            return Ok(report);
-        };
-
-        loaded.scenario.replications = replications;
-        console.note(&format!("the verdict needs more evidence; running {replications} replications"));
     }
 }
 

@@ -7,7 +7,7 @@ use crate::args::{Format, Shard, SweepArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::results_folder::{self, Kind};
-use crate::study::{Ended, Session, StudyFolder, conclude_sweep, default_folder, describe};
+use crate::study::{Ended, Session, StudiedScenario, StudyFolder, conclude_sweep, default_folder, describe};
 use crate::{interrupt, shell_command};
 
 pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -17,7 +17,9 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
     }
     let session = Session::begin(&args.study, console)?;
     let files = std::slice::from_ref(&args.file);
-    let prepared = request(args).and_then(|request| session.prepare(request, files));
+    let request = request(args);
+    let scenario = request.as_ref().map_or_else(|_| StudiedScenario::unknown(), StudiedScenario::of);
+    let prepared = request.and_then(|request| session.prepare(request, files));
     let prepared = match session.accept(prepared) {
         Ok(prepared) => prepared,
         Err(exit) => return Ok(exit),
@@ -41,9 +43,12 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
         Some(Shard::Auto) | None => Share::ALL,
     };
     match session.run(&prepared, &place.cells, share, |samples| analyse(&prepared.plan, samples))? {
-        Ended::Results(results, samples) => {
-            conclude_sweep((&prepared.plan, &samples, &results), place, (args.study.format, &args.gate), console)
-        }
+        Ended::Results(results, samples) => conclude_sweep(
+            (&prepared.plan, &samples, &results),
+            (&scenario, place),
+            (args.study.format, &args.gate),
+            console,
+        ),
         Ended::Missing(missing) => {
             console.note(&format!(
                 "this shard is complete; {missing} runs of other shards are missing from {}\n\

@@ -81,6 +81,9 @@ impl Session<'_> {
         BTreeSet::from_iter(warnings)
             .iter()
             .for_each(|(file, text)| console.warning(&format!("{}: {text}", file.display())));
+        if !args.set.is_empty() && tests.iter().any(|test| test.needs_snapshot) {
+            console.note("the snapshots are not compared, because --set changes the scenarios");
+        }
         let cells = self.begin()?;
         index.extend(valid().map(|(_, own)| own), &cells.folder).context("cannot save the index of scenarios")?;
         let reporter = StudyReporter::new(args.progress, console.is_quiet());
@@ -123,13 +126,15 @@ impl Session<'_> {
         let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
         if let Some(Judged { assessment, .. }) = judged {
             outcome.set_assessment(&assessment.check_results(), assessment.conditions(), assessment.replications());
-            let mut command = shell_command::suggested("run", &test.file, &test.combination.overrides());
-            command.extend((assessment.replications() > 1).then(|| format!(" --reps {}", assessment.replications())));
+            let overrides = [test.combination.overrides(), self.args.set.clone()].concat();
+            let mut command = shell_command::suggested("run", &test.file, &overrides);
+            command += &format!(" --reps {}", assessment.replications());
             if let Some(period) = test.subject.valid().and_then(|prepared| prepared.summary.estimate_over) {
-                command = shell_command::suggested("availability", &test.file, &test.combination.overrides());
+                command = shell_command::suggested("availability", &test.file, &overrides);
                 command += &format!(" --over {period}");
             }
             outcome.command = command;
+            outcome.claim = assessment.claim();
             outcome.incident = incident_facts(assessment);
         }
         if let Some(errors) = test.subject.errors() {
@@ -142,7 +147,9 @@ impl Session<'_> {
             outcome.reasons = vec![error];
             return Ok(outcome);
         }
-        outcome.changes = snapshot::differences(test, judged, self.args)?;
+        if self.args.set.is_empty() {
+            outcome.changes = snapshot::differences(test, judged, self.args)?;
+        }
         if updates {
             let action = snapshot::update(&test.snapshot, judged, !outcome.changes.is_empty())?;
             action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));

@@ -14,13 +14,15 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Kind};
 use crate::shell_command::quoted;
 use crate::stored_results::merged;
-use crate::study::{Session, StudyFolder, StudyVerdict, save_and_print};
+use crate::study::{Session, StudiedScenario, StudyFolder, StudyVerdict, save_and_print};
 
 pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
     args.study.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     let session = Session::begin(&args.study, console)?;
     let files = std::slice::from_ref(&args.file);
-    let prepared = request(args).and_then(|request| session.prepare(request, files));
+    let request = request(args);
+    let scenario = request.as_ref().map_or_else(|_| StudiedScenario::unknown(), StudiedScenario::of);
+    let prepared = request.and_then(|request| session.prepare(request, files));
     let mut prepared = match session.accept(prepared) {
         Ok(prepared) => prepared,
         Err(exit) => return Ok(exit),
@@ -66,6 +68,7 @@ pub(crate) fn tune(args: &TuneArgs, console: &Console) -> anyhow::Result<Exit> {
             }
         }
     })?;
+    verdict.suggest_test(&scenario, (&tuned.results, &prepared.plan), console);
     Ok(match exit {
         Exit::Pass if tuned.best.is_none() => Exit::Failure,
         Exit::Pass => FailOn::Failure.or_strict(args.fail_on_inconclusive).exit(verdict.verdict, Exit::CheckFailed),

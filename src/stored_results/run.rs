@@ -104,6 +104,9 @@ impl RecordedRun {
     }
 
     /// The recorded checks and conditions, from `summary.json`, with the metrics of the first `count` replications.
+    ///
+    /// If the verdict of the run rests on a larger sample, the stored replications are judged instead, so that all
+    /// variants of a comparison are judged on the same ones.
     pub(crate) fn observed(&self, count: u32) -> anyhow::Result<Observed> {
         let path = self.folder.join("summary.json");
         let check = |entry: &serde_json::Value| {
@@ -122,6 +125,11 @@ impl RecordedRun {
             })
         };
         let summary = super::read_json(&path)?;
+        let is_sampled = summary["sample"]["replications"].as_u64() > Some(self.replications.into());
+        if is_sampled && !self.cells.is_empty() {
+            return Ok(Observed::of_records(self.cells.iter().take(count as usize).cloned().collect()));
+        }
+
         let checks: Option<_> = summary["checks"].as_array().into_iter().flatten().map(check).collect();
         let damaged = || format!("{} is damaged", path.display());
         let cells = self.cells.iter().take(count as usize).map(|record| record.cell.clone()).collect();

@@ -1,5 +1,6 @@
 //! Code shared by the subcommands that run studies: applies the options, runs the plan and prints the results.
 
+mod confirmation;
 mod dry_run_estimate;
 mod ranking;
 mod run_store;
@@ -9,6 +10,7 @@ mod verdict;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
+pub(crate) use self::confirmation::{StudiedScenario, confirmation};
 use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
 use gameday_experiments::study::{
@@ -183,7 +185,7 @@ pub(crate) fn save_and_print(
 /// Saves and prints a complete sweep with its verdict, and returns the exit code.
 pub(crate) fn conclude_sweep(
     (plan, samples, results): (&Plan, &[Vec<Sample>], &StudyResults),
-    place: StudyFolder,
+    (scenario, place): (&StudiedScenario, StudyFolder),
     (format, gate): (Format, &SweepGate),
     console: &Console,
 ) -> anyhow::Result<Exit> {
@@ -197,7 +199,9 @@ pub(crate) fn conclude_sweep(
         console.result(&match format {
             Format::Json => format!("{:#}\n", marked(merged(json!(results), verdict.json()))),
             Format::Human => console.fit(|width, color| verdict.text(console.is_verbose(), width, color)),
-        })
+        })?;
+        verdict.suggest_test(scenario, (results, plan), console);
+        Ok(())
     };
     let fail_on = if gate.no_fail { FailOn::Nothing } else { FailOn::Failure }.or_strict(gate.fail_on_inconclusive);
     Ok(match save_and_print(results, (plan, verdict.addition("sweep", results, plan)), Some(place), console, print)? {

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use gameday_analysis::record::RunRecord;
 use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
-use gameday_spec::Loaded;
 
 use crate::results_folder::Folder;
 use crate::stored_results::Simulator;
@@ -72,13 +71,9 @@ pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the path and text of a `.cell` file for each of the `records` of a run, in the format that studies store.
-pub(crate) fn of_run(loaded: &Loaded, records: &[RunRecord]) -> impl Iterator<Item = (String, String)> {
-    let point = Fingerprint::of(loaded);
-    records.iter().zip(0..).map(move |(record, replication)| {
-        let name = CellName { point, replication };
-        (format!("{FOLDER}/{name}.{CELL}"), Simulator::current().encode(&record.text()))
-    })
+/// Returns the path and text of the `.cell` file for a replication of a run, in the format that studies store.
+pub(crate) fn of_run(name: CellName, record: &RunRecord) -> (String, String) {
+    (format!("{FOLDER}/{name}.{CELL}"), Simulator::current().encode(&record.text()))
 }
 
 impl Store for Cells {

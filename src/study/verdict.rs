@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use sim_core::results::Verdict;
 use sim_core::study::StudyResults;
 
-use super::{Addition, rank};
+use super::{Addition, StudiedScenario, rank};
+use crate::console::Console;
 use crate::incident_facts::incident_facts;
 use crate::shell_command;
 
@@ -75,12 +76,28 @@ impl StudyVerdict {
             "verdict": self.verdict,
             "reason": self.full_reason,
             "choice": self.ranking.choice(),
+            "claim": self.claim(),
             "assessments": self.assessments,
         })
     }
 
     fn headline(&self) -> String {
-        format!("Verdict: {}; {}.", self.verdict.label(), self.reason)
+        let claim = self.claim().map(|claim| format!(" ({claim})")).unwrap_or_default();
+        format!("Verdict: {}; {}{claim}.", self.verdict.label(), self.reason)
+    }
+
+    /// How rare a harm the replications of the winner could have missed, if the study passes.
+    fn claim(&self) -> Option<String> {
+        self.assessments.get(self.deciding())?.as_ref()?.claim().filter(|_| self.verdict == Verdict::Pass)
+    }
+
+    /// Prints the command that tests the winner on a full sample, if it has checks.
+    pub(crate) fn suggest_test(&self, scenario: &StudiedScenario, study: (&StudyResults, &Plan), console: &Console) {
+        if let Answer::Recommended(point) = self.answer
+            && self.has_checks()
+        {
+            console.note(&scenario.confirmation(&settings(study, point)));
+        }
     }
 
     fn listed(&self) -> impl Iterator<Item = String> {
@@ -155,15 +172,17 @@ impl StudyVerdict {
         {
             answer.reason("Ranking", &ranking);
         }
+        if let Some(claim) = self.claim() {
+            answer.reason("Sample", &claim);
+        }
         let (text, point) = self.next_step();
-        let settings = point.and_then(|at| plan.points.iter().find(|own| own.label == results.points[at].label));
-        let settings = settings.iter().flat_map(|own| &own.levels).flat_map(|level| level.settings.clone());
+        let settings = point.map(|point| settings((results, plan), point)).unwrap_or_default();
         let mut text = text.to_owned();
         if self.verdict == Verdict::Pass && !facts.is_empty() {
             answer.note_incident();
             text.insert_str(0, "If this incident is not acceptable, add a check for it and repeat the sweep. ");
         }
-        answer.next(&text, shell_command::options(&Vec::from_iter(settings)).trim_start());
+        answer.next(&text, shell_command::options(&settings).trim_start());
         answer
     }
 
@@ -202,13 +221,21 @@ impl StudyVerdict {
             Answer::Recommended(_) if self.varies_demands || self.ranking.results.winners.len() != 1 => {
                 ("Apply a configuration that passes at the load and with the faults that you expect.", None)
             }
-            Answer::Recommended(point) => ("Apply the best configuration:", Some(point)),
+            Answer::Recommended(point) => {
+                ("Confirm the best configuration with `gameday test`, and apply it:", Some(point))
+            }
             _ => (
                 "None of these values helps enough. Run `gameday advise` on the scenario to find the root cause and a fix.",
                 None,
             ),
         }
     }
+}
+
+/// The overrides of the configuration at the index `point` of the results.
+fn settings((results, plan): (&StudyResults, &Plan), point: usize) -> Vec<String> {
+    let planned = plan.points.iter().find(|planned| planned.label == results.points[point].label);
+    planned.iter().flat_map(|planned| &planned.levels).flat_map(|level| level.settings.clone()).collect()
 }
 
 /// Why a study has its verdict, as a clause. `label` names a configuration.

@@ -83,7 +83,7 @@ fn a_failed_check_exits_with_code_99() {
 
     // An inconclusive check is reported, but does not fail the run.
     let doubtful = Scratch::new("doubtful", INCONCLUSIVE);
-    let output = doubtful.run(&["run", "shop.ron"]);
+    let output = doubtful.run(&["run", "shop.ron", "--reps", "1"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
     assert!(text(&output.stdout).contains("INCONCLUSIVE (1 of 3 checks)"), "{}", text(&output.stdout));
     assert_eq!(Scratch::new("misspelled", "(metric: \"crwd.ok\", above: 1)").code(&["check", "shop.ron"]), 3);
@@ -94,15 +94,15 @@ fn an_outage_that_misses_the_slo_fails_the_gate() {
     // The overload widens the confidence interval enough to include the 70% target. The check must still fail, not be
     // inconclusive.
     let scratch = Scratch::new("outage", r#"(slo: "crowd", good: "70%"),"#);
-    assert_eq!(scratch.code(&["run", "shop.ron", "--junit", "shop.xml"]), 99);
+    assert_eq!(scratch.code(&["run", "shop.ron", "--reps", "1", "--junit", "shop.xml"]), 99);
     let xml = scratch.read("shop.xml");
-    assert!(xml.contains("<failure") && xml.contains("a fault or an incident") && !xml.contains("<skipped"), "{xml}");
+    assert!(xml.contains("<failure") && !xml.contains("<skipped"), "{xml}");
 }
 
 #[test]
 fn a_command_that_ends_without_a_result_replaces_an_earlier_junit_report() {
     let scratch = Scratch::new("stale-junit", "");
-    assert_eq!(scratch.code(&["run", "shop.ron", "--no-report", "--junit", "shop.xml"]), 0);
+    assert_eq!(scratch.code(&["run", "shop.ron", "--no-report", "--reps", "1", "--junit", "shop.xml"]), 0);
     let passed = scratch.read("shop.xml");
     for command in [&["run", "missing.ron"][..], &["review", "shop.ron", "missing.ron"]] {
         fs::write(scratch.0.join("shop.xml"), &passed).unwrap();
@@ -124,7 +124,7 @@ fn junit_and_markdown_report_the_same_checks() {
     assert_eq!(suite.attribute("name"), Some("A <shop> & its \"crowd\""));
     assert_eq!((suite.attribute("tests"), suite.attribute("failures")), (Some("4"), Some("1")));
     let failed = document.descendants().find(|node| node.has_tag_name("failure")).expect("a failure");
-    assert!(failed.attribute("message").is_some_and(|message| message.ends_with("(target: at least 99%)")));
+    assert!(failed.attribute("message").is_some_and(|message| message.ends_with("missed in 8 of 8 replications")));
     let markdown = scratch.read("summary.md");
     assert_eq!(markdown.matches("| ✅ PASS |").count(), 2, "{markdown}");
     assert_eq!(markdown.matches("| ❌ FAIL |").count(), 1, "{markdown}");

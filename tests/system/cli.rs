@@ -75,7 +75,7 @@ fn the_same_scenario_and_seed_write_identical_result_files() {
 
     // The resolved scenario gives the same results. Only the command shown in the report differs.
     fs::copy(scratch.0.join("one/scenario.ron"), scratch.0.join("again.ron")).unwrap();
-    assert_eq!(scratch.code(&["run", "again.ron", "--out", "again"]), 0);
+    assert_eq!(scratch.code(&["run", "again.ron", "--cap", "3", "--out", "again"]), 0);
     let without_page = |mut files: Vec<(PathBuf, Vec<u8>)>| {
         files.retain(|(name, _)| name != Path::new("report.html"));
         files
@@ -285,7 +285,16 @@ fn imported_manifests_produce_a_scenario_that_runs() {
 
     let (code, message) = scratch.code_and_output(&["check", "shop.ron"]);
     assert!(code == 0 && message.contains(&format!("{marked} inputs are placeholders")), "{message}");
-    let run = scratch.run(&["run", "shop.ron", "--duration", "1min", "--set", "workloads.customers.rate=50/s"]);
+    let run = scratch.run(&[
+        "run",
+        "shop.ron",
+        "--reps",
+        "1",
+        "--duration",
+        "1min",
+        "--set",
+        "workloads.customers.rate=50/s",
+    ]);
     let summary = self::text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(summary.contains(&format!("{} inputs are placeholders", marked - 1)), "{summary}");
     let guesses = fs::read_to_string(scratch.0.join("results/shop/guesses.csv")).unwrap();

@@ -23,7 +23,7 @@ fn json(scratch: &Scratch, arguments: &[&str]) -> Value {
 }
 
 fn digest(scratch: &Scratch, arguments: &[&str]) -> String {
-    json(scratch, &[&["run", "--no-report"], arguments].concat())["digest"].as_str().unwrap().to_owned()
+    json(scratch, &[&["run", "--no-report", "--cap", "1"], arguments].concat())["digest"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn percentiles_give_a_distribution_that_has_them() {
         let step = work(distribution);
         let sets = [&step, checks, "services.web.workers=None", "params.load=5000/s"].map(|set| ["--set", set]);
         assert_eq!(
-            json(&scratch, &[&["run", "web.ron", "--no-report"], sets.as_flattened()].concat())["verdict"],
+            json(&scratch, &[&["run", "web.ron", "--no-report", "--cap", "1"], sets.as_flattened()].concat())["verdict"],
             "pass"
         );
     }

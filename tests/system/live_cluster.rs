@@ -39,7 +39,7 @@ fn expect(scratch: &Scratch, code: i32, command: &str, overrides: &[&str]) -> St
 
 #[track_caller]
 fn run(scratch: &Scratch, code: i32, overrides: &[&str]) -> String {
-    expect(scratch, code, "run c.ron --no-report --fail-on-inconclusive --out out", overrides)
+    expect(scratch, code, "run c.ron --no-report --cap 1 --fail-on-inconclusive --out out", overrides)
 }
 
 /// The nodes on which `service` has pods at the end of the last run.
@@ -210,7 +210,7 @@ fn the_chaos_mesh_export_names_the_lost_zone_and_node() {
         (r#"Reordering(share: "10%", gap: "5ms"), target: (service: "web")"#, r#"reorder: "90""#),
     ] {
         let faults = format!(r#"faults=[(what: {fault}, when: At("10s"))]"#);
-        expect(&scratch, 0, "run c.ron --no-report --no-fail --export chaos-mesh --out out", &[&faults]);
+        expect(&scratch, 0, "run c.ron --no-report --cap 1 --no-fail --export chaos-mesh --out out", &[&faults]);
         let manifest = scratch.read("out/chaos-mesh.yaml");
         assert!(manifest.contains(line), "{manifest}");
         let name = manifest.lines().find(|line| line.contains("gameday-")).unwrap().to_owned();
@@ -254,7 +254,7 @@ fn losing_half_of_the_control_plane_nodes_is_not_a_pass() {
         let pool = format!(
             r#"nodes.masters=(count: {count}, cpu: "2", memory: "4GiB", labels: {{"node-role.kubernetes.io/control-plane": ""}})"#
         );
-        let output = expect(&scratch, 0, "run c.ron --no-report", &[lose, lenient, &pool]);
+        let output = expect(&scratch, 0, "run c.ron --no-report --cap 1", &[lose, lenient, &pool]);
         assert_eq!(output.contains("control plane nodes, so a real cluster"), is_lost, "{output}");
         assert_eq!(output.contains("PASSED"), !is_lost, "{output}");
     }

@@ -20,25 +20,25 @@ impl Case {
 
     #[track_caller]
     fn passes(&self, overrides: &[&str]) -> String {
-        self.expect(0, "run s.ron --no-report --fail-on-inconclusive", overrides)
+        self.expect(0, "run s.ron --no-report --cap 1 --fail-on-inconclusive", overrides)
     }
 
     /// Asserts that both checks of [`between`] pass, whatever else the run finds.
     #[track_caller]
     fn meets(&self, file: &str, overrides: &[&str]) {
-        let output = self.expect(0, &format!("run {file} --no-report"), overrides);
+        let output = self.expect(0, &format!("run {file} --no-report --cap 1"), overrides);
         assert_eq!(output.matches(" PASS ").count(), 2, "{output}");
     }
 
     #[track_caller]
     fn fails(&self, overrides: &[&str], cause: &str) {
-        let output = self.expect(99, "run s.ron --no-report", overrides);
+        let output = self.expect(99, "run s.ron --no-report --cap 1", overrides);
         assert!(output.contains(cause), "{output}");
     }
 
     #[track_caller]
     fn is_invalid(&self, overrides: &[&str], message: &str) {
-        let output = self.expect(3, "run s.ron --no-report", overrides);
+        let output = self.expect(3, "run s.ron --no-report --cap 1", overrides);
         assert!(output.contains(message), "{output}");
     }
 }
@@ -66,15 +66,16 @@ fn queries_queue_behind_a_migration_that_waits_for_a_transaction() {
     let case = Case::new(MIGRATION);
     case.fails(&[], "a migration of rows waits for a transaction of reports");
     // The transaction is open from 60 s to 80 s.
-    let stall = case.expect(0, "run s.ron --no-report", &[r#"expect=[(metric: "users.latency.p999", below: "20s")]"#]);
+    let stall =
+        case.expect(0, "run s.ron --no-report --cap 1", &[r#"expect=[(metric: "users.latency.p999", below: "20s")]"#]);
     assert!(stall.contains("users.latency.p999: 14.8 s"), "{stall}");
-    assert!(case.expect(0, "run s.ron --no-report", &[r#"releases[0].when=At("85s")"#]).contains("promoted"));
+    assert!(case.expect(0, "run s.ron --no-report --cap 1", &[r#"releases[0].when=At("85s")"#]).contains("promoted"));
 }
 
 #[test]
 fn a_lock_timeout_frees_the_queries_and_the_migration_tries_again() {
     let case = Case::new(MIGRATION);
-    assert!(case.expect(0, "run s.ron --no-report", &[LOCK_TIMEOUT]).contains("promoted"));
+    assert!(case.expect(0, "run s.ron --no-report --cap 1", &[LOCK_TIMEOUT]).contains("promoted"));
     case.is_invalid(&[LOCK_TIMEOUT, "releases[0].version.migration.locks=false"], "has no effect");
 }
 
@@ -89,7 +90,7 @@ fn a_migration_completes_although_a_client_pauses_as_it_commits() {
         r#"network=(same_zone: "10ms")"#,
         r#"faults=[(what: Pause, target: (service: "reports"), when: At("60s"), lasts: "20s")]"#,
     ];
-    assert!(case.expect(0, "run s.ron --no-report --no-fail", &writes).contains("api v2: promoted"));
+    assert!(case.expect(0, "run s.ron --no-report --cap 1 --no-fail", &writes).contains("api v2: promoted"));
 }
 
 const FAILOVER: &str = r#"Scenario(name: "failover", duration: "8min",
@@ -130,7 +131,7 @@ fn a_pool_can_keep_its_connections_to_a_former_primary() {
         r#"services.app.endpoints.put=[Use(of: "pool", steps: [Call(to: "redis")])]"#,
         r#"components.pool=Pool(to: "redis", max: 10)"#,
     ];
-    let unstated = case.expect(99, "run s.ron --no-report --fail-on-inconclusive", &pooled);
+    let unstated = case.expect(99, "run s.ron --no-report --cap 1 --fail-on-inconclusive", &pooled);
     assert!(unstated.contains("INCONCLUSIVE") && unstated.contains("a real pool can keep writing to it"), "{unstated}");
     case.passes(&[&pooled[..], &["components.pool.keeps_former_primary=false"]].concat());
     case.passes(
@@ -158,7 +159,7 @@ fn an_autoscaler_keeps_its_replicas_while_its_metric_is_missing() {
     case.passes(&["services.web.autoscaler.sources[0].fallback=(failures: 3, replicas: 8)"]);
     case.fails(&[r#"faults[0].what=Errors("99%")"#], "gets no metric from prometheus");
     let dashboards = r#"workloads.dashboards=(to: "prometheus", rate: "0.1/s")"#;
-    let slow = case.expect(0, "run s.ron --no-report", &["faults[0].what=Slow(100)", dashboards]);
+    let slow = case.expect(0, "run s.ron --no-report --cap 1", &["faults[0].what=Slow(100)", dashboards]);
     assert!(slow.contains("INCONCLUSIVE") && slow.contains("does not notice that prometheus is slow"), "{slow}");
     let groups = ["services.web.replicas=None", "services.web.groups=[(replicas: 3, autoscaler: Hpa(min: 1, max: 3))]"];
     case.is_invalid(&groups, "every group has its own autoscaler");
@@ -243,7 +244,7 @@ fn the_kernel_acts_before_the_kubelet_if_a_node_fills_up_quickly() {
 fn a_node_that_runs_out_of_memory_is_no_pass_unless_that_is_allowed() {
     let case = Case::new(LEAK);
     let short = ["duration=70s", r#"expect=[(slo: "users", good: "1%")]"#, r#"allow=[Harm("requests")]"#];
-    let output = case.expect(99, "run s.ron --no-report --fail-on-inconclusive", &short);
+    let output = case.expect(99, "run s.ron --no-report --cap 1 --fail-on-inconclusive", &short);
     assert!(output.contains("INCONCLUSIVE") && output.contains("a real node can then stall"), "{output}");
     case.passes(&[short[0], short[1], r#"allow=[Harm("requests"), FullNode]"#]);
 }
@@ -282,13 +283,13 @@ fn a_release_resets_an_autoscaled_workload_whose_manifest_sets_replicas() {
         r#"workloads.customers.rate=Ramp([("0s", "30/s"), ("12min", "140/s")])"#,
         r#"releases=[(service: "web", when: At("14min"), version: (name: "v2"))]"#,
     ];
-    let output = imported(AUTOSCALED).0.expect(99, "run i.ron --no-report", &busy);
+    let output = imported(AUTOSCALED).0.expect(99, "run i.ron --no-report --cap 1", &busy);
     assert!(output.contains("Root cause the manifest of web sets `replicas` beside an autoscaler"), "{output}");
     let dumped = AUTOSCALED.replacen("{name: web}", "{name: web, resourceVersion: '7'}", 1);
     assert!(!imported(&dumped).1.contains("gitops"));
     let (case, text) = imported(&AUTOSCALED.replace("{replicas: 3, ", "{"));
     assert!(!text.contains("gitops"), "{text}");
-    case.expect(0, "run i.ron --no-report --fail-on-inconclusive", &busy);
+    case.expect(0, "run i.ron --no-report --cap 1 --fail-on-inconclusive", &busy);
 }
 
 #[test]
@@ -299,8 +300,8 @@ fn an_imported_etcd_fails_without_a_majority_although_nothing_calls_it() {
     let (case, _) = imported(&format!("{AUTOSCALED}{etcd}"));
     let crash =
         |count: u32| format!(r#"faults=[(what: Crash, target: (service: "store", count: {count}), when: At("1min"))]"#);
-    case.expect(0, "run i.ron --no-report", &[&crash(1)]);
-    assert!(case.expect(99, "run i.ron --no-report", &[&crash(2)]).contains("store-quorum"));
+    case.expect(0, "run i.ron --no-report --cap 1", &[&crash(1)]);
+    assert!(case.expect(99, "run i.ron --no-report --cap 1", &[&crash(2)]).contains("store-quorum"));
 }
 
 #[test]
@@ -308,7 +309,7 @@ fn gitops_that_keeps_reverting_an_autoscaler_is_no_pass() {
     let case = Case::new(PROMETHEUS);
     let output = case.expect(
         99,
-        "run s.ron --no-report",
+        "run s.ron --no-report --cap 1",
         &["services.web.gitops=(replicas: true)", "services.web.workers=4", "faults=[]", "services.web.pod.startup=1s"],
     );
     assert!(output.contains("GitOps keeps deleting the pods that the autoscaler of web adds"), "{output}");
@@ -365,8 +366,8 @@ fn an_imported_cron_job_calls_its_service_and_piles_up_unless_it_forbids_that() 
         let (case, text) =
             imported(&MANIFESTS.replace("schedule:", &format!("concurrencyPolicy: {policy}, schedule:")));
         assert!(text.contains("api-callers") && text.contains("sync-runs"), "{text}");
-        case.expect(0, "run i.ron --no-report --fail-on-inconclusive", &[]);
-        case.expect(99, "run i.ron --no-report", &[r#"services.sync.endpoints.request=[Sleep("10h")]"#]);
+        case.expect(0, "run i.ron --no-report --cap 1 --fail-on-inconclusive", &[]);
+        case.expect(99, "run i.ron --no-report --cap 1", &[r#"services.sync.endpoints.request=[Sleep("10h")]"#]);
         // A guessed start-up time would have a range.
         case.meets(
             "i.ron",
@@ -380,7 +381,7 @@ fn a_cron_job_that_replaces_its_runs_is_reported() {
     let case = Case::new("");
     case.0.write("m.yaml", &MANIFESTS.replace("schedule:", "concurrencyPolicy: Replace, schedule:"));
     assert!(case.expect(0, "import m.yaml --out i.ron", &[]).contains("a run that hangs is not replaced"));
-    assert!(case.expect(99, "run i.ron --no-report --fail-on-inconclusive", &[]).contains("concurrencyPolicy"));
+    assert!(case.expect(99, "run i.ron --no-report --cap 1 --fail-on-inconclusive", &[]).contains("concurrencyPolicy"));
 }
 
 #[test]
@@ -406,6 +407,6 @@ fn a_mesh_proxy_that_keeps_a_job_from_finishing_is_not_a_pass() {
             containers: [{ name: sync, image: sync }, { name: istio-proxy, image: istio/proxyv2 }] } } } } } }";
     let scratch = Scratch::new("job-sidecar", "job.yaml", job);
     scratch.expect(0, "import job.yaml --out job.ron");
-    let output = scratch.expect(99, "run job.ron --no-report --fail-on-inconclusive");
+    let output = scratch.expect(99, "run job.ron --no-report --cap 1 --fail-on-inconclusive");
     assert!(output.split_whitespace().collect::<Vec<_>>().join(" ").contains("the proxy never exits"), "{output}");
 }

@@ -81,7 +81,7 @@ fn replications_are_added_until_a_check_is_decided() {
     let close = WEB.replace("replicas: 3,", r#"replicas: 3, error_rate: "0.85%","#);
     let scratch = Scratch::new("test-replications", "web.ron", &close);
     assert!(scratch.expect(99, "test --cap 1").contains("INCONCLUSIVE  web.ron\n"));
-    assert!(scratch.expect(0, "test").contains(" replications)"));
+    assert!(scratch.expect(0, "test").contains(" replications: harm in"));
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_missed_check_does_not_suggest_an_update() {
 fn the_service_template_passes() {
     let scratch = Scratch::new("test-template", "README", "");
     scratch.expect(0, "new service --out shop.ron");
-    assert_eq!(scratch.expect(0, "test --quiet").lines().last(), Some("6 tests: 6 passed"));
+    assert_eq!(scratch.expect(0, "test --quiet --cap 32").lines().last(), Some("6 tests: 6 passed"));
     scratch.expect(0, "fmt --check");
 }
 

@@ -20,7 +20,7 @@ const SHOP: &str = r#"Scenario(
 #[test]
 fn a_snapshot_catches_changes_in_cost_replicas_and_components() {
     let scratch = Scratch::new("snapshot-regressions", "shop.ron", SHOP);
-    scratch.expect(0, "test --update");
+    scratch.expect(0, "test --update --cap 16");
 
     for (old, new, key) in [
         ("count: 3", "count: 4", "cost"),
@@ -33,7 +33,7 @@ fn a_snapshot_catches_changes_in_cost_replicas_and_components() {
     ] {
         for seed in ["seed: 1", "seed: 2"] {
             scratch.write("shop.ron", &SHOP.replace(old, new).replace("seed: 1", seed));
-            let output = scratch.expect(4, "test");
+            let output = scratch.expect(4, "test --cap 16");
             assert!(output.contains(&format!("snapshot: {key}: ")), "{output}");
         }
     }
@@ -42,12 +42,12 @@ fn a_snapshot_catches_changes_in_cost_replicas_and_components() {
 #[test]
 fn other_seeds_leave_a_snapshot_unchanged() {
     let scratch = Scratch::new("snapshot-seeds", "shop.ron", SHOP);
-    scratch.expect(0, "test --update");
+    scratch.expect(0, "test --update --cap 16");
 
     let mut unchanged = 0;
     for seed in 2..=21 {
         scratch.write("shop.ron", &SHOP.replace("seed: 1", &format!("seed: {seed}")));
-        unchanged += u32::from(scratch.code(&["test"]) == 0);
+        unchanged += u32::from(scratch.code(&["test", "--cap", "16"]) == 0);
     }
     assert!(unchanged >= 19, "{unchanged} of 20");
 }
@@ -56,12 +56,12 @@ fn other_seeds_leave_a_snapshot_unchanged() {
 fn a_snapshot_of_release_0_2_is_compared_on_what_it_has() {
     let scratch = Scratch::new("snapshot-earlier", "shop.ron", &SHOP.replace("count: 3", "count: 4"));
     scratch.write("snapshots/shop.test.snap", include_str!("../fixtures/inputs/shop-afe42d22.test.snap"));
-    scratch.expect(0, "test");
+    scratch.expect(0, "test --cap 16");
 
     scratch.write("shop.ron", &SHOP.replace("200ms", "240ms"));
-    assert!(scratch.expect(4, "test").contains("users.latency.p50"));
+    assert!(scratch.expect(4, "test --cap 16").contains("users.latency.p50"));
 
     scratch.write("shop.ron", SHOP);
-    scratch.expect(0, "test --update");
+    scratch.expect(0, "test --update --cap 16");
     assert!(scratch.read("snapshots/shop.test.snap").contains("\ncost: "));
 }

@@ -31,12 +31,6 @@ pub trait Nemesis: DynClone {
     fn reads_targets(&self) -> bool {
         true
     }
-
-    /// Whether it may have read the state of a target, such as its load or age, which depends on chance.
-    #[doc(hidden)]
-    fn has_read_state(&self) -> bool {
-        true
-    }
 }
 
 dyn_clone::clone_trait_object!(Nemesis);

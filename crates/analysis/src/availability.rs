@@ -92,8 +92,8 @@ impl<'a> Estimation<'a> {
         let mut evidence = self.partial_evidence(estimate);
         for drill in estimate.drills(stop).iter().filter(|_| self.replication == 0) {
             let finished = run::replicate(&drill.scenario, self.inputs, 0, None, &(), stop)?;
-            let record = RunRecord::new(&Layout::of(&drill.scenario), self.inputs, &finished, 0, None);
-            evidence.add_gaps_of(self.scenario, record.evidence.as_deref()?);
+            let (_, of_drill) = crate::record::measure(&Layout::of(&drill.scenario), self.inputs, &finished);
+            evidence.add_gaps_of(self.scenario, &of_drill);
         }
 
         let at_other_values = |scenario: &Scenario, inputs: &Inputs| {

@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use gameday_spec::Loaded;
+use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
 use models::world::World;
 use sim_core::Time;
+use sim_core::metric_value::MetricValue;
 use sim_core::sim::Observer;
 
 use crate::assessment::{Evidence, demands_hash};
@@ -107,41 +109,34 @@ fn complete(
     detail: Option<Detail>,
     stop: &AtomicBool,
 ) -> Option<RunRecord> {
-    let record = RunRecord::new(&Layout::of(&loaded.scenario), &loaded.inputs, finished, replication, detail);
-    let (scenario, inputs) = (&loaded.scenario, &loaded.inputs);
-    run::RangeRuns { scenario, inputs, index: replication, prepare: &|_| {}, stop }.add_to(
-        record,
-        &|_, _| {},
-        false,
-        None,
-    )
+    let Loaded { scenario, inputs, .. } = loaded;
+    let layout = Layout::of(scenario);
+
+    let (values, mut estimate) = measure(&layout, inputs, finished);
+    if finished.overload.is_none() {
+        estimate.add_diagnosis(&layout, &finished.replication);
+        estimate.behaviour = detail.map(|detail| Behaviour::new(&layout, &finished.replication, &values, detail));
+    }
+
+    let ranges = run::RangeRuns { scenario, inputs, index: replication, prepare: &|_| {}, stop };
+    let evidence = ranges.add_to(estimate, &|_, _| {}, false, None)?;
+    Some(RunRecord { cell: Cell::new(values, finished, replication), evidence: Some(evidence) })
+}
+
+/// The metrics of a replication, and what its verdict needs. It has no metrics if it exceeded the size limit.
+pub(crate) fn measure(layout: &Layout<'_>, inputs: &Inputs, finished: &Finished) -> (Vec<MetricValue>, Evidence) {
+    if let Some(message) = &finished.overload {
+        let mut evidence = Evidence::incomplete(message.clone());
+        evidence.demands = demands_hash(layout.scenario);
+        return (Vec::new(), evidence);
+    }
+
+    let values = metrics::metrics(layout, &finished.replication);
+    let evidence = Evidence::new(layout, inputs, &finished.replication, &values);
+    (values, evidence)
 }
 
 impl RunRecord {
-    pub(crate) fn new(
-        layout: &Layout<'_>,
-        inputs: &gameday_spec::inputs::Inputs,
-        finished: &Finished,
-        replication: u32,
-        detail: Option<Detail>,
-    ) -> RunRecord {
-        let (values, evidence) = match &finished.overload {
-            Some(message) => {
-                let mut evidence = Evidence::incomplete(message.clone());
-                evidence.demands = demands_hash(layout.scenario);
-                (Vec::new(), evidence)
-            }
-            None => {
-                let values = metrics::metrics(layout, &finished.replication);
-                let mut evidence = Evidence::new(layout, inputs, &finished.replication, &values);
-                evidence.behaviour =
-                    detail.map(|detail| Behaviour::new(layout, &finished.replication, &values, detail));
-                (values, evidence)
-            }
-        };
-        RunRecord { cell: Cell::new(values, finished, replication), evidence: Some(Arc::new(evidence)) }
-    }
-
     /// The record of a replication that produced nothing, for the given reason.
     pub fn failed(reason: &str) -> RunRecord {
         let cell = Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() };

@@ -7,9 +7,9 @@ use gameday_spec::text::Guess;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::{Results, Table, Verdict};
 
-use crate::assessment::Assessment;
+use crate::assessment::{Assessment, Schedule};
 use crate::record::RunRecord;
-use crate::run::{self, Progress, Run};
+use crate::run::{self, Progress, Replications, Run, Task};
 
 /// The outcome of all replications of a scenario.
 #[derive(Clone, Debug)]
@@ -19,15 +19,64 @@ pub struct Report {
     pub run: Run,
     /// The assessment of the replications that completed.
     pub assessment: Assessment,
-    /// The record of each replication. Empty if the run was interrupted.
-    pub records: Vec<RunRecord>,
 }
 
 /// Runs all replications of a scenario on rayon's current threads. Setting `stop` ends the run early.
 pub fn report(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Report {
-    let mut report = run::run_all(&loaded.scenario, &loaded.inputs, &|_| {}, progress, stop);
+    let Loaded { scenario, inputs, .. } = loaded;
+    let mut report = run::run_all(Task { scenario, inputs, prepare: &|_| {}, progress, stop });
     report.run.results.tables.extend(Qualifications::new(loaded, report.run.interrupted).tables());
     report
+}
+
+/// How a run adds replications to those that its scenario states.
+#[derive(Clone, Copy)]
+pub struct Sampling<'a> {
+    /// Decides their number.
+    pub schedule: Schedule,
+    /// Whether they count as stated too, as with `--reps auto`. Otherwise they serve only the verdict.
+    pub are_stated: bool,
+    /// Receives the record of each stated replication with its index, from any thread.
+    pub keep: &'a (dyn Fn(u32, RunRecord) + Sync),
+}
+
+/// The outcome of a run whose verdict rests on a sample of replications.
+#[derive(Clone, Debug)]
+pub struct SampledReport {
+    /// The measurements of the stated replications, with the checks and conditions of the sample. It has no cells.
+    pub run: Run,
+    /// The assessment of the sample.
+    pub assessment: Assessment,
+    /// The results that people see. They describe one replication, which [`Results::sample`] names.
+    pub explanation: Results,
+    /// The events of all replications.
+    pub events: u64,
+}
+
+/// Runs the replications of a scenario like [`report`], and adds more until its sample is complete.
+pub fn sample(loaded: &Loaded, sampling: Sampling<'_>, progress: &dyn Progress, stop: &AtomicBool) -> SampledReport {
+    let Loaded { scenario, inputs, .. } = loaded;
+    let Sampling { schedule, are_stated, keep } = sampling;
+
+    let mut replications = Replications::new(Task { scenario, inputs, prepare: &|_| {}, progress, stop });
+    replications.add_stated(scenario.replications, keep);
+    let mut assessment = replications.assess();
+    while let Some(count) = schedule.next(&assessment).filter(|_| !replications.is_interrupted()) {
+        progress.planned(schedule.planned(&assessment));
+        if are_stated {
+            replications.add_stated(count, keep);
+        } else {
+            replications.add_for_verdict(count);
+        }
+        assessment = replications.assess();
+    }
+
+    let mut run = replications.run(&assessment);
+    let mut explanation = replications.explanation(&run.results, &assessment);
+    for results in [&mut run.results, &mut explanation] {
+        results.tables.extend(Qualifications::new(loaded, run.interrupted).tables());
+    }
+    SampledReport { run, assessment, explanation, events: replications.events }
 }
 
 /// What says how far the results of a run can be trusted.

@@ -12,7 +12,9 @@ use std::fmt;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::report::Report;
+use gameday_analysis::assessment::Schedule;
+use gameday_analysis::report::{self, Sampling};
+use gameday_experiments::scorecard;
 use gameday_spec::text::Diagnostics;
 use scripting::Failure;
 
@@ -46,26 +48,49 @@ impl Scenario {
         self
     }
 
-    /// Simulates all replications, on rayon's current threads. It writes no files.
+    /// Simulates the replications that the scenario states, on rayon's current threads. It writes no files.
+    ///
+    /// The verdict rests on those replications only, by default on one. See [`run_sampled`](Scenario::run_sampled).
     ///
     /// # Errors
     ///
     /// If an override is invalid, a script fails, or the run exceeds the size limit of the simulator.
     pub fn run(&self) -> Result<Run, Error> {
+        self.run_with(Schedule::EXACT)
+    }
+
+    /// Like [`run`](Scenario::run), but the verdict and the checks rest on as many replications as `gameday test`
+    /// simulates. The metrics are still those of the stated replications.
+    ///
+    /// # Errors
+    ///
+    /// The same as those of [`run`](Scenario::run).
+    pub fn run_sampled(&self) -> Result<Run, Error> {
+        self.run_with(Schedule::of_test(None))
+    }
+
+    fn run_with(&self, schedule: Schedule) -> Result<Run, Error> {
         let loaded = gameday_analysis::load(&self.path, &self.overrides)?;
-        let (run, verdict) = Failure::catch(|| {
+
+        let (report, verdict) = Failure::catch(|| {
             let never = AtomicBool::new(false);
-            let Report { mut run, assessment, .. } = gameday_analysis::report::report(&loaded, &(), &never);
-            let mut verdict = assessment.verdict();
-            if loaded.scenario.has_scorecard() && run.overload.is_none() {
-                let scores =
-                    gameday_experiments::scorecard::score(&loaded, &run.results, &(), &never).unwrap_or_default();
-                verdict = gameday_experiments::scorecard::verdict(&loaded, &assessment, &scores);
-                gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
+            let sampling = Sampling { schedule, are_stated: false, keep: &|_, _| {} };
+            let mut report = report::sample(&loaded, sampling, &(), &never);
+
+            let mut verdict = report.assessment.verdict();
+            if loaded.scenario.has_scorecard() && report.run.overload.is_none() {
+                let scores = scorecard::score(&loaded, &report.run.results, &(), &never).unwrap_or_default();
+                verdict = scorecard::verdict(&loaded, &report.assessment, &scores);
+                scorecard::attach(&loaded, &mut report.explanation, scores.clone());
+                scorecard::attach(&loaded, &mut report.run.results, scores);
             }
-            (run, verdict)
+            (report, verdict)
         })?;
-        run.overload.map_or(Ok(Run::new(loaded, run.results, verdict)), |overload| Err(Error::Run(overload)))
+
+        match report.run.overload {
+            Some(overload) => Err(Error::Run(overload)),
+            None => Ok(Run::new(loaded, report.run.results, report.explanation, verdict)),
+        }
     }
 
     /// Starts to define a sweep of this scenario.

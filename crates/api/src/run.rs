@@ -16,12 +16,14 @@ const WIDTH: usize = 100;
 pub struct Run {
     loaded: Loaded,
     results: Results,
+    /// The results that the summary shows.
+    explanation: Results,
     verdict: Verdict,
 }
 
 impl Run {
-    pub(super) fn new(loaded: Loaded, results: Results, verdict: Verdict) -> Run {
-        Run { loaded, results, verdict }
+    pub(super) fn new(loaded: Loaded, results: Results, explanation: Results, verdict: Verdict) -> Run {
+        Run { loaded, results, explanation, verdict }
     }
 
     /// Looks up a metric by the name that a check would use, such as `"error_rate"` or `"web.p99"`.
@@ -34,7 +36,7 @@ impl Run {
         gameday_analysis::derived_metrics::named(&self.loaded, &self.results, name).map_err(Error::Name)
     }
 
-    /// The verdict of `gameday run`. [`Results::conditions`] lists what counts towards it besides the checks.
+    /// The verdict. [`Results::conditions`] lists what counts towards it besides the checks.
     pub fn verdict(&self) -> Verdict {
         self.verdict
     }
@@ -57,6 +59,6 @@ impl Run {
 
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&reports::terminal::summary(&self.results, WIDTH, false))
+        f.write_str(&reports::terminal::summary(&self.explanation, WIDTH, false))
     }
 }

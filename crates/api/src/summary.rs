@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use gameday_analysis::assessment::Assessment;
 use gameday_analysis::run::Run;
 use serde_json::{Map, Value, json};
 use sim_core::alert::AlertRule;
@@ -48,8 +49,7 @@ pub fn object(run: &Run) -> Value {
         }
     }
     if !results.troubles.is_empty() {
-        object["troubles"] = results.troubles.iter().map(incident_object).collect();
-        results.triggers().iter().for_each(|found| object["troubles"][found.incident]["trigger"] = json!(found));
+        object["troubles"] = incident_objects(results);
     }
     if !results.checks.is_empty() {
         object["checks"] = json!(results.checks);
@@ -79,6 +79,27 @@ pub fn object(run: &Run) -> Value {
     }
     object["format"] = json!(sim_core::format::CURRENT);
     object
+}
+
+/// The replications that the verdict of `assessment` rests on, and the one that `explanation` describes.
+pub fn sample_object(assessment: &Assessment, explanation: &Results) -> Value {
+    let misses: Vec<u32> = assessment.checks().iter().map(|check| check.misses).collect();
+    json!({
+        "replications": assessment.replications(),
+        "harm_bound": sim_core::sample::harm_bound(assessment.replications()),
+        "misses": misses,
+        "with_incident": explanation.troubled,
+        "described": explanation.sample().described + 1,
+        "troubles": incident_objects(explanation),
+    })
+}
+
+fn incident_objects(results: &Results) -> Value {
+    let mut objects: Value = results.troubles.iter().map(incident_object).collect();
+    for attribution in results.triggers() {
+        objects[attribution.incident]["trigger"] = json!(attribution);
+    }
+    objects
 }
 
 /// An incident: its kind of harm, subject, period, size and cause.

@@ -232,9 +232,9 @@ impl<'a> CapacityAnalysis<'a> {
     fn recommend(&self, limit: &Limit, low: f64, capacity: &mut Capacity) -> Result<(), Halt> {
         let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
         let mut low = if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
-        let test = |low: f64| match self.across_ranges(&Point::new(low, &[]), limit.replications)? {
-            Some(outcome) => Ok(outcome),
-            None => self.system.test(&Point::new(low, &[]), limit.replications),
+        let test = |low: f64| {
+            let confirm = || self.system.confirm(&Point::new(low, &[]), limit.replications);
+            self.system.runner.assuming(Assumed::Nothing, confirm)
         };
         let mut outcome = test(low)?;
         // The interval of the limit follows from the checks, so a condition can still fail at its lower end.

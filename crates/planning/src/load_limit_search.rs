@@ -2,7 +2,8 @@
 //!
 //! Loads lie on a geometric grid. Steps of growing size bracket the limit, and bisection narrows it to two neighbours.
 //! That is repeated with more replications, starting from the previous result, until a load just below certainly passes
-//! and one just above certainly fails. The checks are assumed to fail at every load above one at which they fail.
+//! and one just above certainly fails. The sample of a run then confirms the passing load. The checks are assumed to
+//! fail at every load above one at which they fail.
 
 use std::ops::RangeInclusive;
 
@@ -220,9 +221,11 @@ impl Search<'_> {
         loop {
             let found = best.insert(self.bracket((start, stride), replications)?);
             let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
-            let most = self.system.replications_max(&last.trial);
-            let is_certain = last.trial.is_certain();
+            let mut most = self.system.replications_max(&last.trial);
+            let mut is_settled = last.trial.is_certain();
+            let mut answer = (last.factor, last.trial.passes());
             start = self.grid.index(last.factor);
+
             if let Found::Limit(limit) = found {
                 // Choose how many grid steps to search for each end of the confidence interval. Skip the search (-1) if
                 // only the initial two replications have run, because they can agree by chance.
@@ -237,14 +240,18 @@ impl Search<'_> {
                 if limit.low.is_some() || replications >= most {
                     limit.high = self.certain(start + 1, 1, steps, replications)?;
                 }
-                if limit.high.is_some() {
+                is_settled = limit.high.is_some();
+                answer = (limit.low.unwrap_or(answer.0), true);
+            }
+
+            if is_settled || replications >= most {
+                // A few replications can all have, or all lack, a harm that only some runs have.
+                let (factor, passes) = answer;
+                let trial = self.system.confirm(&Point::new(factor, self.set), replications)?.trial;
+                most = trial.assessment.replications();
+                if trial.passes() == passes && (trial.is_certain() || !is_settled) || replications >= most {
                     return Ok(());
                 }
-            } else if is_certain {
-                return Ok(());
-            }
-            if replications >= most {
-                return Ok(());
             }
             (stride, replications) = (1, most.min(REPLICATION_GROWTH * replications));
         }

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use gameday_analysis::Template;
+use gameday_analysis::assessment::Schedule;
 use gameday_spec::Loaded;
 use gameday_spec::schema::Scenario;
 use sim_core::condition::ConditionKind;
@@ -165,6 +166,20 @@ impl<'a> System<'a> {
             }
             replications = most.min(REPLICATION_GROWTH * replications);
         }
+    }
+
+    /// Tests `point`, which is an answer, with the sample of a run and at least `least` replications.
+    pub(crate) fn confirm(&self, point: &Point, least: u32) -> Result<PointOutcome, Halt> {
+        let schedule = match self.question.replications {
+            Some(_) => Schedule::EXACT,
+            None => Schedule::of_run(Some(self.question.cap)),
+        };
+
+        let mut outcome = self.test(point, least)?;
+        while let Some(more) = schedule.next(&outcome.trial.assessment) {
+            outcome = self.test(point, more)?;
+        }
+        Ok(outcome)
     }
 
     /// Describes `outcome` as a run that the user can repeat. `rate` is its request rate.

@@ -77,6 +77,10 @@ fn engine() -> Engine {
     ArithmeticPackage::new().register_into_engine(&mut engine);
     engine.set_strict_variables(true).set_fail_on_invalid_map_property(true);
     engine.set_max_operations(OPERATIONS_MAX).set_max_call_levels(CALLS_MAX).set_max_variables(VARIABLES_MAX);
+    engine.on_progress(|_| {
+        sim_core::work::count(1);
+        None
+    });
     engine.set_max_expr_depths(NESTING_MAX, NESTING_MAX);
     engine.set_max_array_size(ELEMENTS_MAX).set_max_map_size(ELEMENTS_MAX).set_max_string_size(STRING_MAX);
     for (symbol, _) in DISABLED {

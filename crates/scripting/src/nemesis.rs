@@ -2,7 +2,7 @@
 //!
 //! Each function that concerns a fault takes that fault's name as an optional first argument.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 
 use models::nemesis::{Context, Fault, Nemesis, Victim, VictimType};
 use rhai::{Array, Dynamic, Engine, NativeCallContext};
@@ -14,8 +14,6 @@ use crate::running_script::Instance;
 pub(crate) const INPUTS: [&str; 1] = ["now"];
 /// The functions that need the targets, and those that could call them by name.
 const READ_TARGETS: [&str; 4] = ["targets", "leader", "busiest", "Fn"];
-/// The fields of a victim that are fixed, or follow from the script's own orders. Any other one depends on chance.
-const PREDICTABLE_FIELDS: [&str; 2] = ["number", "is_hit"];
 
 /// A function of scripts. It gets the position of its fault, and the remaining arguments.
 type Function = fn(&mut Context, usize, &[Dynamic]) -> Fallible<Dynamic>;
@@ -34,8 +32,6 @@ const FUNCTIONS: [(&str, usize, Function); 7] = [
 thread_local! {
     /// The context of the script that is running on this thread.
     static CONTEXT: RefCell<Option<Context>> = const { RefCell::new(None) };
-    /// Whether that script has read the state of a target.
-    static HAS_READ_STATE: Cell<bool> = const { Cell::new(false) };
 }
 
 fn with_context<T>(act: impl FnOnce(&mut Context) -> Fallible<T>) -> Fallible<T> {
@@ -120,7 +116,6 @@ fn busiest(context: &mut Context, fault: usize, _: &[Dynamic]) -> Fallible<Dynam
         .iter()
         .rev()
         .max_by(|first, second| first.cpu.total_cmp(&second.cpu).then(first.in_flight.cmp(&second.in_flight)));
-    HAS_READ_STATE.set(true);
     Ok(busiest.copied().map_or(Dynamic::UNIT, Dynamic::from))
 }
 
@@ -168,13 +163,7 @@ pub(crate) fn add_functions(engine: &mut Engine) {
     ];
     engine.register_type_with_name::<Victim>("victim");
     for (name, field) in fields {
-        let is_state = !PREDICTABLE_FIELDS.contains(&name);
-        engine.register_get(name, move |victim: &mut Victim| {
-            if is_state {
-                HAS_READ_STATE.set(true);
-            }
-            field(*victim)
-        });
+        engine.register_get(name, move |victim: &mut Victim| field(*victim));
     }
     engine.register_get("is_leader", |victim: &mut Victim| with_context(|context| Ok(context.is_leader(victim))));
     engine.register_fn("==", |first: Victim, second: Victim| first == second);
@@ -187,7 +176,6 @@ pub(crate) struct ScriptedNemesis {
     /// The names of the metrics, followed by those of the triggers.
     variables: Vec<String>,
     reads_targets: bool,
-    has_read_state: bool,
 }
 
 impl ScriptedNemesis {
@@ -196,7 +184,6 @@ impl ScriptedNemesis {
             script,
             variables: variables.iter().map(|name| (*name).to_owned()).collect(),
             reads_targets: called.iter().any(|name| READ_TARGETS.contains(&name.as_str())),
-            has_read_state: false,
         }
     }
 }
@@ -215,7 +202,6 @@ impl Nemesis for ScriptedNemesis {
         let result = self.script.evaluate(Some(&mut rng));
         *context = CONTEXT.take().expect("a script cannot take the context");
         context.draws += u64::from(rng.number() != context.seed);
-        self.has_read_state |= HAS_READ_STATE.take();
 
         // Other kinds of script return their decision, which would go unnoticed here.
         if result.is_bool() || result.is_int() || result.is_float() {
@@ -225,9 +211,5 @@ impl Nemesis for ScriptedNemesis {
 
     fn reads_targets(&self) -> bool {
         self.reads_targets
-    }
-
-    fn has_read_state(&self) -> bool {
-        self.has_read_state
     }
 }

@@ -71,6 +71,7 @@ impl Instance {
     pub(crate) fn evaluate(&mut self, rng: Option<&mut RequestRng>) -> Dynamic {
         self.set(FIRST, self.evaluations == 0);
         self.evaluations += 1;
+        sim_core::work::count(self.scope.len() as u64);
         DRAWS.set(rng.as_deref().copied());
         VARIABLE_USES.set(0);
         let variables = self.scope.len();

@@ -43,8 +43,6 @@ pub enum VictimKind {
 /// The random choices of victims that one fault has made.
 #[derive(Clone, Debug, Default)]
 pub struct Draws {
-    /// The number of victims that chance selected.
-    pub victims: u64,
     /// The number of victims of each kind.
     pub hits: BTreeMap<VictimKind, u64>,
     /// The kinds that some candidates had, and others did not.
@@ -97,7 +95,6 @@ impl World {
 
         candidates_by_kind.retain(|_, count| *count < candidates.len());
         draws.avoidable.extend(candidates_by_kind.into_keys());
-        draws.victims += victims.len() as u64;
         self.chaos.draws.insert(fault, draws);
     }
 

@@ -115,12 +115,6 @@ impl World {
         random.flat_map(|running| running.faults.clone()).collect()
     }
 
-    /// Whether a nemesis has read the state of a target, such as its load.
-    #[doc(hidden)]
-    pub fn has_nemesis_read_state(&self) -> bool {
-        self.chaos.nemeses.running.iter().any(|running| running.nemesis.has_read_state())
-    }
-
     /// The stages in which a nemesis has named the victims of a fault.
     #[doc(hidden)]
     pub fn stages(&self) -> Vec<(FaultId, nemesis::Stage)> {

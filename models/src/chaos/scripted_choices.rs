@@ -42,7 +42,6 @@ impl World {
         let are_placed = self.victim_type(fault) == Some(VictimType::Node) && self.cluster.has_random_placement();
         let draws = self.chaos.draws.entry(fault).or_default();
         draws.are_named = true;
-        draws.victims += victims.len() as u64;
         draws.avoidable.extend(candidates_by_kind.into_keys());
         if are_placed {
             draws.note_places(victims.len(), candidates.len());

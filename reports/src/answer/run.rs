@@ -90,8 +90,8 @@ fn survived(results: &Results) -> String {
 
 fn reasons(answer: &mut Answer, results: &Results) {
     let verdict = results.verdict();
-    // An incident says more about a failure than the rule by which the check failed.
-    let is_explained = verdict == Verdict::Fail && !results.troubles.is_empty();
+    // In a single replication, an incident says more about a failure than the rule by which the check failed.
+    let is_explained = verdict == Verdict::Fail && !results.troubles.is_empty() && results.sample().replications == 1;
     if let Some(check) =
         results.checks.iter().find(|own| !is_explained && own.verdict == verdict && !own.reason.is_empty())
     {
@@ -103,7 +103,11 @@ fn reasons(answer: &mut Answer, results: &Results) {
     failed.next().iter().for_each(|own| answer.reason("Also failed", &own.message));
     if let Some(worst) = incident::incidents(results).into_iter().next() {
         let label = if results.troubles.len() > 1 { "Worst incident" } else { "Incident" };
-        answer.reason(label, &format!("{}: {}", worst.period, worst.impact));
+        let label = match results.sample().replications {
+            1 => label.to_owned(),
+            _ => format!("{label} in {}", summary::sample::name(results)),
+        };
+        answer.reason(&label, &format!("{}: {}", worst.period, worst.impact));
         let trigger = worst
             .context
             .into_iter()
@@ -113,6 +117,10 @@ fn reasons(answer: &mut Answer, results: &Results) {
         trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));
     }
     summary::first_causes(results).iter().for_each(|text| answer.reason("Cause", text));
+    if is_judged(results) && (verdict == Verdict::Pass || results.troubles.is_empty()) {
+        let described = summary::sample::described(results).unwrap_or_default();
+        answer.reason("Sample", format!("{}. {described}", summary::sample::text(results)).trim_end());
+    }
     if let Some((label, text)) = summary::warnings(results).first() {
         answer.reason(label, text);
     }
@@ -162,7 +170,7 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
             (format!("Correct the timing or the settings of {}: {}.", own.subject, own.help), None)
         }
         (Verdict::Inconclusive, Some(condition)) if condition.kind == ConditionKind::Chance => {
-            step("Add replications until the faults have had enough draws:", "run", " --reps auto")
+            step("Add replications until the fault has hit every kind of victim:", "run", " --reps auto")
         }
         (Verdict::Inconclusive, Some(condition)) => (format!("{}.", format::capitalised(&condition.help)), None),
         _ if results.checks.iter().any(is_undecided) => {

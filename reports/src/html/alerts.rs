@@ -21,7 +21,7 @@ pub(super) fn section(results: &Results) -> Markup {
         return Markup::default();
     }
     rules.order_by_key(|rule| (rule.outcome, rule.fired_s.map(f64::to_bits), rule.reason.is_empty()));
-    let replication = if results.replications > 1 { ", in the first replication" } else { "" };
+    let replication = crate::summary::sample::in_described(results);
     let caption = format!("{}{replication}", tally(&rules));
     let shown =
         if rules.len() > UNFOLDED_MAX { rules.partition_point(|rule| rule.fired_s.is_some()) } else { rules.len() };

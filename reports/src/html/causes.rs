@@ -38,7 +38,7 @@ pub(super) fn section(results: &Results) -> Markup {
         Column::numbers("start", number(6, format::clock)),
         Column::numbers("end", number(7, format::clock)),
     ];
-    let scope = if results.replications > 1 { " in the first replication" } else { "" };
+    let scope = crate::summary::sample::in_described(results);
     let more = match all.len() {
         ..=CAUSES_MAX => String::new(),
         all => format!(": {CAUSES_MAX} of {all}; causes.csv has all"),

@@ -257,8 +257,8 @@ impl Log {
         });
         let columns: Vec<Column> = columns.collect();
         let all = log.rows.len();
-        let of_first = if results.replications > 1 { " (first replication)" } else { "" };
-        let title = format!("{}{of_first}: {}", self.title, format::count(all as f64));
+        let title =
+            format!("{}{}: {}", self.title, crate::summary::sample::in_described(results), format::count(all as f64));
         html! {
             details.log open=[(all <= LOG_OPEN).then_some("")] {
                 summary { (title) }

@@ -11,6 +11,6 @@ pub(super) fn section(results: &Results) -> Markup {
     let mut columns = vec![Column::names("step", funnel.steps)];
     columns.extend(funnel.columns.into_iter().map(|(heading, cells)| Column::numbers(heading, cells)));
 
-    let scope = if results.replications > 1 { " in the first replication" } else { "" };
+    let scope = crate::summary::sample::in_described(results);
     table(&format!("Users at each step{scope}. Those who left by choice are not lost."), &columns)
 }

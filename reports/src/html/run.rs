@@ -62,7 +62,7 @@ fn facts(results: &Results) -> [(&'static str, String); 6] {
     let warm_up = format::duration(results.warm_up_seconds);
     [
         ("seed", results.seed.to_string()),
-        ("replications", format::count(f64::from(results.replications))),
+        ("replications", format::count(f64::from(results.sample().replications))),
         ("digest", format!("{:016x}", results.digest)),
         ("events", format::count(results.events as f64)),
         ("simulated time", format::duration(results.simulated_seconds)),

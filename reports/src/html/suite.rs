@@ -39,7 +39,7 @@ pub fn suite(suite: &Suite) -> String {
     let columns = [
         Column::names("test", cells(&|test| test.name.clone())),
         Column::verdicts("result", cells(&|test| test.status.words().0.to_owned())),
-        Column::numbers("replications", cells(&|test| test.replications.to_string())),
+        Column::long_text("sample", cells(&Outcome::sample)),
         Column::long_text("checks", cells(&checks)),
     ];
     page.section("all", "All tests", table("", &columns));

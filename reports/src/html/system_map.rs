@@ -143,8 +143,9 @@ fn marks(results: &Results, ranking: &Ranking<'_>) -> Value {
         let health = if state == "down" { "bad" } else { "doubt" };
         json!({ "path": path((kind, name)), "from": from, "to": to, "text": state, "health": health, "isRoot": false })
     });
-    // The map shows the first replication, which need not be the one whose incidents are described.
-    let incidents = results.troubles.iter().filter(|_| results.troubled == results.replications);
+    // In the results of the library, the incidents may be those of another replication than the map.
+    let is_same = results.triggers().iter().all(|trigger| trigger.replication == results.sample().described);
+    let incidents = results.troubles.iter().filter(|_| is_same);
     let roots = incidents.filter_map(|incident| {
         let cause = incident.why.chain.last()?;
         let (subject, role) = ranking.involved().iter().find(|((_, name), role)| *name == cause.at && role.is_root())?;

@@ -34,6 +34,7 @@ use super::event_periods::{Window, kinds, windows};
 use super::shaded_periods::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
 use crate::metrics_by_subject::subject_ranking::Ranking;
+use crate::summary::sample;
 use crate::summary::total_traffic;
 use crate::{format, metrics_by_subject};
 
@@ -52,7 +53,6 @@ const BARS: usize = 20;
 const PERCENTILE_POINTS: u32 = 160;
 
 /// The note on a chart that shows only the first of several replications.
-const FIRST_REPLICATION: &str = "first replication";
 
 /// The definition of a chart that plots one column of a time series, with one line per service, workload or other
 /// entity.
@@ -447,15 +447,14 @@ impl<'a> Chooser<'a> {
         Some(Panel { label: axis_label(unit, noun, &axis), unit: unit.to_owned(), axis, lines })
     }
 
-    /// A time series chart of the first replication.
+    /// A time series chart of the described replication.
     fn over_time(&self, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
         self.over_time_of(self.total_sample_size(), name, title, panels, notes)
     }
 
-    /// Builds a time series chart of the first replication, with `n` as the sample size in its subtitle.
+    /// Builds a time series chart of the described replication, with `n` as the sample size in its subtitle.
     fn over_time_of(&self, n: String, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
-        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
-        self.timed(n, name, title, panels, [first, notes])
+        self.timed(n, name, title, panels, [&sample::qualifier(self.results), notes])
     }
 
     /// A time series chart of all replications.

@@ -4,7 +4,8 @@ use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
-use super::{LISTED_MAX, clauses, in_first, rest};
+use super::sample::in_described;
+use super::{LISTED_MAX, clauses, on_average, rest};
 use crate::cluster_lookup::{self, Fleet, HealingOutcomes};
 use crate::format;
 
@@ -28,7 +29,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     sentences.extend(decisions(results, &["higher term", "needless election", "failed elections"]));
     sentences.extend(unschedulable(results));
     sentences.extend(stalled_pods(results));
-    sentences.extend(healing(&cluster_lookup::healing_outcomes(results)));
+    sentences.extend(healing(&cluster_lookup::healing_outcomes(results), results.replications));
     sentences.extend(cost(results));
     sentences
 }
@@ -42,7 +43,7 @@ pub(super) fn decisions(results: &Results, kinds: &[&str]) -> Vec<String> {
     for kind in kinds.iter().filter(|kind| root.is_none_or(|root| root.kind != **kind)) {
         if let Some([_, decision, settings]) = rows.iter().find(|[other, ..]| other == kind) {
             let colon = if settings.is_empty() { "" } else { ": " };
-            sentences.push(format!("{}{}{colon}{settings}.", format::capitalised(decision), in_first(results)));
+            sentences.push(format!("{}{}{colon}{settings}.", format::capitalised(decision), in_described(results)));
         }
     }
     sentences
@@ -53,14 +54,22 @@ fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let known = || fleet.desired.iter().copied().filter(|count| count.is_finite());
     let least = known().fold(f64::INFINITY, f64::min);
     let most = known().fold(0.0, f64::max);
-    let mut parts = vec![format!("{} to {} replicas{}", format::count(least), format::count(most), in_first(results))];
+    let range = format!("{} to {} replicas{}", format::count(least), format::count(most), in_described(results));
+
+    let mut parts = Vec::new();
     parts.extend(
         fleet.metric(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster_lookup::count(hours))),
     );
     let events = |name: &str, noun: &str| fleet.metric(name).map(|times| format::plural(times.value, noun));
     parts.extend(events(metric::SCALED_OUT, "scale-out"));
     parts.extend(events(metric::SCALED_IN, "scale-in"));
-    format!("{}: {}.", fleet.service, parts.join(", "))
+
+    let separator = match results.replications {
+        _ if parts.is_empty() => "",
+        ..=1 => ", ",
+        _ => ". On average: ",
+    };
+    format!("{}: {range}{separator}{}.", fleet.service, parts.join(", "))
 }
 
 /// Lists what operators did and when: "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from
@@ -87,7 +96,7 @@ fn gitops(results: &Results) -> Option<String> {
     let count = format::plural(reverts.len() as f64, "change");
     let time = format::clock(time.parse().ok()?);
     let first = if reverts.len() > 1 { ", first" } else { "" };
-    Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_first(results)))
+    Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_described(results)))
 }
 
 /// Describes any significant control plane delay: "The control plane had no leader for 3 min 2 s; its decisions were
@@ -97,7 +106,11 @@ fn control_plane(results: &Results) -> Option<String> {
     let waited = value(metric::DECISIONS_WAIT_MAX).filter(|waited| *waited >= DELAY_MIN_S)?;
     let delay = format!("decisions were delayed by up to {}", format::measured_duration(waited));
     let [leaderless, rejected] = [metric::LEADERLESS, metric::API_REFUSED].map(|name| value(name).unwrap_or(0.0));
-    Some(if leaderless > 0.0 {
+    Some(if results.replications > 1 {
+        let mean = format::measured_duration(leaderless);
+        let outage = (leaderless > 0.0).then(|| format!("The control plane had no leader for {mean} on average. "));
+        format!("{}In the worst replication, control plane {delay}.", outage.unwrap_or_default())
+    } else if leaderless > 0.0 {
         format!("The control plane had no leader for {}; its {delay}.", format::measured_duration(leaderless))
     } else if rejected > 0.0 {
         format!("The API server rejected {}; control plane {delay}.", format::plural(rejected, "request"))
@@ -109,8 +122,8 @@ fn control_plane(results: &Results) -> Option<String> {
 /// Describes any node shortage: "The cloud provider had no capacity for 19 requested nodes."
 fn sold_out(results: &Results) -> Option<String> {
     let missing = results.figure("cluster", "", metric::NODES_SOLD_OUT)?.value;
-    (missing > 0.0)
-        .then(|| format!("The cloud provider had no capacity for {}.", format::plural(missing, "requested node")))
+    let nodes = format::plural(missing, "requested node");
+    (missing > 0.0).then(|| format!("The cloud provider had no capacity for {nodes}{}.", on_average(results)))
 }
 
 /// Describes any significant provisioning delay: "The cloud provider delayed node launches by up to 12 min."
@@ -127,7 +140,10 @@ fn leaderless(results: &Results) -> Vec<String> {
         let name = &metric.metric.subject;
         let longest = format::measured_duration(results.figure("component", name, metric::LEADERLESS_MAX)?.value);
         let total = format::measured_duration(metric.value);
-        Some(format!("{name} had no leader for {total} in total (longest gap {longest})."))
+        Some(match results.replications {
+            ..=1 => format!("{name} had no leader for {total} in total (longest gap {longest})."),
+            _ => format!("{name} had no leader for {total} per replication. The longest gap of all was {longest}."),
+        })
     };
     let stores = results.of_kind("component").filter(|metric| metric.metric.name == metric::LEADERLESS);
     stores.filter(|metric| metric.value > 0.0).filter_map(sentence).take(LISTED_MAX).collect()
@@ -164,7 +180,10 @@ fn stalled_pods(results: &Results) -> Vec<String> {
 }
 
 /// Summarises the self-healing actions: "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
-fn healing(healed: &[HealingOutcomes]) -> Option<String> {
+/// The counts are the totals of all `replications`.
+fn healing(healed: &[HealingOutcomes], replications: u32) -> Option<String> {
+    let healed = Vec::from_iter(healed.iter().map(|outcomes| outcomes.total(replications)));
+    let scope = if replications > 1 { format!(" in {replications} replications") } else { String::new() };
     let clause = |entry: &HealingOutcomes| {
         let (noun, done) = match entry.action.as_str() {
             "restart" => ("pod", "restarted"),
@@ -187,7 +206,7 @@ fn healing(healed: &[HealingOutcomes]) -> Option<String> {
         let others: f64 = healed[LISTED_MAX..].iter().map(HealingOutcomes::tried).sum();
         parts.push(format!("{} more of other kinds", format::count(others)));
     }
-    (!parts.is_empty()).then(|| format!("Self-healing: {}.", parts.join("; ")))
+    (!parts.is_empty()).then(|| format!("Self-healing{scope}: {}.", parts.join("; ")))
 }
 
 /// Describes the node cost: "Cost: $12.30 for 5.20 node-hours, $0.69 per million tokens." Returns `None` if nodes have
@@ -198,5 +217,5 @@ fn cost(results: &Results) -> Option<String> {
         .map_or(String::new(), |hours| format!(" for {} node-hours", cluster_lookup::count(hours)));
     let tokens = metric(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
     let tokens = tokens.map_or(String::new(), |cost| format!(", {} per million tokens", cluster_lookup::count(cost)));
-    Some(format!("Cost: {}{hours}{tokens}.", cluster_lookup::count(metric(metric::COST)?)))
+    Some(format!("Cost{}: {}{hours}{tokens}.", on_average(results), cluster_lookup::count(metric(metric::COST)?)))
 }

@@ -73,11 +73,11 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
     sentences
 }
 
-/// Describes how many replications had an incident. Returns `None` if the run had only one replication.
+/// Says how many replications had an incident, and which is described. Returns `None` if the run had only one replication.
 fn replications(results: &Results) -> Option<String> {
     let affected = results.troubled;
-    let all = results.replications;
-    (all > 1).then(|| format!("{affected} of {all} had an incident; one of them is described"))
+    let all = results.sample().replications;
+    (all > 1).then(|| format!("{affected} of {all} had an incident; {} is described", super::sample::name(results)))
 }
 
 fn period(results: &Results, incident: &DegradedPeriod) -> String {

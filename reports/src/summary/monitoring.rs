@@ -65,7 +65,7 @@ fn outcomes(results: &Results, rules: &[AlertRule]) -> Vec<String> {
         ("Not evaluable", explained(with(AlertOutcome::NotEvaluable))),
         ("Not applicable (absence of something that is not simulated)", names(with(AlertOutcome::NotApplicable))),
     ];
-    let replication = if results.replications > 1 { ", in the first replication" } else { "" };
+    let replication = crate::summary::sample::in_described(results);
     let has_total = rules.len() > LISTED_MAX || (results.replications > 1 && !rules.is_empty());
     let total = has_total.then(|| format!("{}{replication} (see alert_rules.csv).", tally(rules)));
     let lists = lists.into_iter().filter(|(_, list)| !list.is_empty());

@@ -68,7 +68,8 @@ fn incidents(release: &Release<'_>) -> String {
 fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
     let value = |metric: &str| results.figure("pipeline", name, metric).map(|metric| metric.value);
     let deployments = format::plural(value(metric::DEPLOYMENTS).unwrap_or(0.0), "deployment");
-    let mut text = format!("{name}: {deployments} from {}", format::plural(pushes, "push").replace("pushs", "pushes"));
+    let pushes = format::plural(pushes, "push").replace("pushs", "pushes");
+    let mut text = format!("{name}{}: {deployments} from {pushes}", super::on_average(results));
     if let Some(lead) = value(metric::LEAD_TIME) {
         let place = place(lead, [DAY, 7.0 * DAY, 30.0 * DAY]);
         text.push_str(&format!(", lead time {} ({place})", format::measured_duration(lead)));

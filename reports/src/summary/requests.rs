@@ -19,7 +19,11 @@ const UNSTABLE: f64 = 0.5;
 /// p99 212 ± 6 ms."
 pub(crate) fn sentence(results: &Results) -> String {
     let time = format::duration(measured_seconds(results));
-    let time = if results.replications > 1 { format!("{} replications of {time}", results.replications) } else { time };
+    let time = match results.replications {
+        ..=1 if results.sample().replications > 1 => format!("the {time} of {}", super::sample::name(results)),
+        ..=1 => time,
+        count => format!("{count} replications of {time}"),
+    };
     if total(results) == 0.0 {
         return format!("No requests in {time}.");
     }
@@ -43,7 +47,11 @@ pub(crate) fn totals(results: &Results) -> String {
     if total == 0.0 {
         return "none".to_owned();
     }
-    let over = if replications > 1 { format!(" in {replications} replications") } else { String::new() };
+    let over = match replications {
+        ..=1 if results.sample().replications > 1 => format!(" in {}", super::sample::name(results)),
+        ..=1 => String::new(),
+        _ => format!(" in {replications} replications"),
+    };
     let rate = root_cause::rate(total / f64::from(replications.max(1)) / measured_seconds(results));
     let outcome = match error_rate(results) {
         Some(share) if share > 0.0 => match failures(results).filter(|_| backlog(results).is_none()) {

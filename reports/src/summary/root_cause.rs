@@ -5,8 +5,9 @@ use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
 use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
 
+use super::LISTED_MAX;
 use super::incident::Fact;
-use super::{LISTED_MAX, in_first};
+use super::sample::in_described;
 use crate::format;
 
 /// The label of the fact that says what sustains an overload.
@@ -63,7 +64,7 @@ pub(super) fn first_causes(results: &Results) -> Option<String> {
     let all: f64 = causes.iter().map(|(_, count)| count).sum();
     let main = causes.iter().take(LISTED_MAX).filter(|(_, count)| *count > 0.0 && *count >= 0.05 * all);
     let main: Vec<String> = main.map(|(name, count)| format!("{name} ({})", percent(count / all))).collect();
-    let scope = in_first(results);
+    let scope = in_described(results);
     let which = if ignores_slow { "failed" } else { "failed or slow" };
     (!main.is_empty()).then(|| format!("first cause of {which} requests{scope}: {}", main.join(", ")))
 }

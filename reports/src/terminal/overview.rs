@@ -20,7 +20,7 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
         "{} simulated, seed {}, {}",
         format::duration(results.simulated_seconds),
         results.seed,
-        format::plural(f64::from(results.replications), "replication")
+        summary::sample::text(results)
     );
     if display_width(&title) + 2 * GAP + display_width(&settings) <= width {
         return vec![format!("{}{:2$}{settings}", paint(&title), "", 2 * GAP)];
@@ -34,7 +34,8 @@ pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
-/// Formats a section for each of the `most` worst incidents, followed by a count of the remaining incidents.
+/// Formats a section for each of the `most` worst incidents, followed by a count of the remaining incidents. Without
+/// incidents, it names the replication that the later sections describe.
 pub(super) fn incidents(results: &Results, most: usize, width: usize, pen: Pen) -> Vec<Vec<String>> {
     let section = |Incident { period, impact, context, causes, alerts }| {
         let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
@@ -47,6 +48,7 @@ pub(super) fn incidents(results: &Results, most: usize, width: usize, pen: Pen) 
     };
     let mut sections = Vec::from_iter(incident::incidents(results).into_iter().take(most).map(section));
     let omitted = incident::omitted(results, sections.len());
+    sections.extend(summary::sample::described(results).map(|text| wrapped(&text, width)));
     sections.last_mut().into_iter().zip(omitted).for_each(|(last, text)| last.extend(wrapped(&text, width)));
     sections
 }

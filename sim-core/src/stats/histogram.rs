@@ -8,6 +8,9 @@
 //! coordinated omission, which does not affect open-loop arrivals in simulated time.
 
 mod packed;
+mod sparse;
+
+pub use self::sparse::SparseHistogram;
 
 /// Each power-of-two range of values is divided into 2^`PRECISION` buckets.
 const PRECISION: u32 = 7;
@@ -317,6 +320,10 @@ mod tests {
             let near = values.iter().filter(|value| (lower..=upper).contains(value)).count() as f64;
             let got = histogram.fraction_above(threshold) * values.len() as f64;
             prop_assert!((got - above).abs() <= near + 1e-9, "{got} {above} {near}");
+
+            let sparse = SparseHistogram::from(&histogram);
+            prop_assert_eq!(sparse.fraction_above(threshold), histogram.fraction_above(threshold));
+            prop_assert_eq!((sparse.count(), sparse.sum()), (histogram.count(), histogram.sum()));
         }
     }
 

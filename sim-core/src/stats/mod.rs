@@ -23,6 +23,8 @@ mod warm_up_detection;
 mod welford;
 
 pub use confidence_interval::Interval;
+#[doc(hidden)]
+pub use histogram::SparseHistogram;
 pub use histogram::{Bucket, Histogram};
 pub use holm_correction::holm;
 pub use ranking_and_selection::Selection;

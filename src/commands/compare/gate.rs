@@ -28,6 +28,8 @@ pub(super) struct Gate {
     disrupted: Option<bool>,
     /// Whether a variant fails a check or a condition that the baseline fails too.
     pub(super) fails_already: bool,
+    /// The fewest replications that any variant was compared on.
+    replications: Option<u32>,
     /// Labelled facts about the incident of the first variant that has one.
     pub(super) incident: Vec<(&'static str, String)>,
 }
@@ -95,6 +97,8 @@ impl Gate {
             let json = json!({ "metric": INCIDENTS, "change": Change::Inconclusive });
             self.harm.push(finding(Change::Inconclusive, "incidents".to_owned(), results, json));
         }
+        let replications = other.cells.len() as u32;
+        self.replications = Some(self.replications.map_or(replications, |fewest| fewest.min(replications)));
         self.has_harm |= baseline.has_harm() && other.has_harm();
         for (label, side) in [(base, baseline), (label, other)] {
             if !side.has_harm() && !side.is_overloaded() {
@@ -167,6 +171,12 @@ impl Gate {
         verdicts.fold(Verdict::Pass, Verdict::worse)
     }
 
+    /// How rare a harm the replications could have missed, if they show no regression.
+    pub(super) fn claim(&self) -> Option<String> {
+        let replications = self.replications.filter(|count| *count > 0 && self.verdict() == Verdict::Pass);
+        replications.map(sim_core::sample::claim)
+    }
+
     /// Returns the descriptions of the checks and kinds of harm whose outcome is `change`, such as a regression.
     pub(super) fn with(&self, change: Change) -> Vec<&str> {
         let all = self.findings();
@@ -215,8 +225,9 @@ impl Gate {
         };
         let no_harm = self.has_harm && self.harm.is_empty();
         let harm = if no_harm { "Harm: no incidents.\n".to_owned() } else { section("Harm", &self.harm) };
-        let parts =
-            [opening, study.to_owned(), section("Checks", &self.checks), harm, section("Conditions", &self.conditions)];
+        let [checks, conditions] = [section("Checks", &self.checks), section("Conditions", &self.conditions)];
+        let claim = self.claim().map(|claim| paragraph("", &format!("{claim}."), width)).unwrap_or_default();
+        let parts = [opening, study.to_owned(), checks, harm + &claim, conditions];
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")
     }
 
@@ -228,6 +239,7 @@ impl Gate {
             "conditions": list(&self.conditions),
             "missed": self.missed,
             "disrupted": self.disrupted,
+            "claim": self.claim(),
         })
     }
 }

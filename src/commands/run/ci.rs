@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use gameday_analysis::run::Run;
+use sim_core::results::Results;
 
 use super::command;
 use crate::args::RunArgs;
@@ -46,10 +47,10 @@ pub(crate) fn check_files(junit: Option<&Path>, summary: Option<&Path>, place: &
 }
 
 /// Writes the files that `--junit` and `--github-summary` request.
-pub(super) fn write(args: &RunArgs, run: &Run) -> anyhow::Result<()> {
+pub(super) fn write(args: &RunArgs, run: &Run, explanation: &Results) -> anyhow::Result<()> {
     let xml = if args.fail_on_inconclusive { reports::junit::strict_text } else { reports::junit::text };
     let junit = args.junit.as_deref().map(|path| (path, xml(&run.results, !run.interrupted)));
-    let summary = |path| (path, reports::markdown::summary(&run.results, &command(args)));
+    let summary = |path| (path, reports::markdown::summary(explanation, &command(args)));
     write_files(junit, args.github_summary.as_deref().map(summary))
 }
 

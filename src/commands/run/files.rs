@@ -5,19 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use gameday_analysis::record::RunRecord;
 use gameday_analysis::run::Run;
-use gameday_api::summary;
 use gameday_spec::Loaded;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::{Plot, RunCharts};
-use serde_json::json;
+use serde_json::{Value, json};
+use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
 use crate::results_folder::Folder;
 use crate::stored_results::data_files::{self, DataFile};
-use crate::{interrupt, shell_command, stored_results, study};
+use crate::{interrupt, shell_command, stored_results};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
@@ -33,9 +32,13 @@ pub(super) struct Finished {
     pub(super) loaded: Arc<Loaded>,
     pub(super) data: Vec<DataFile>,
     pub(super) run: Arc<Run>,
-    pub(super) records: Vec<RunRecord>,
-    /// The wall-clock time of the simulation.
+    /// The results that the terminal and the page show.
+    pub(super) explanation: Results,
+    /// The run as JSON.
+    pub(super) summary: Value,
+    /// The wall-clock time and the events of all replications.
     pub(super) seconds: f64,
+    pub(super) events: u64,
 }
 
 /// A results folder that has been written completely.
@@ -55,7 +58,7 @@ pub(super) struct Written {
 pub(super) fn write(
     folder: Folder,
     args: &RunArgs,
-    Finished { loaded, data, run, records, seconds }: &Finished,
+    Finished { loaded, data, run, explanation, summary, seconds, events }: &Finished,
     stop: &'static AtomicBool,
 ) -> anyhow::Result<Written> {
     let results = &run.results;
@@ -63,13 +66,14 @@ pub(super) fn write(
     let mut folder = if run.interrupted { folder.for_unfinished()? } else { folder };
     let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
     let has_report = !(args.no_report || is_large && interrupt::is_requested());
-    let report = || if has_report { report(args, loaded, run, &scenario) } else { (Files::new(), 0) };
-    let ((report, skipped_images), data_files) = rayon::join(report, || data_files(loaded, run, records));
+    let report =
+        || if has_report { report(args, loaded, (results, explanation), &scenario) } else { (Files::new(), 0) };
+    let ((report, skipped_images), data_files) = rayon::join(report, || data_files(run, summary));
     for (name, bytes) in data_files.into_iter().chain(report) {
         folder.write(&name, bytes)?;
     }
     let (skipped, export_gaps) = export::write(&mut folder, args, loaded, run, stop)?;
-    let timing = json!({ "seconds": seconds, "events_per_second": results.events as f64 / seconds });
+    let timing = json!({ "seconds": seconds, "events_per_second": *events as f64 / seconds });
     folder.write("timing.json", format!("{timing:#}\n"))?;
     let scenario = data_files::copy(data, scenario, |name, content| match name {
         // Reserve these file names for the scenario and the HTML report, so that a copied data file never takes them,
@@ -92,30 +96,38 @@ pub(super) fn write(
     Ok(Written { files: folder.finish(manifest)?, place, report, skipped, export_gaps, skipped_images })
 }
 
-/// Builds the machine-readable result files, including those that `gameday compare` reads.
-fn data_files(loaded: &Loaded, run: &Run, records: &[RunRecord]) -> Files {
+/// Builds the machine-readable result files, apart from the stored replications.
+fn data_files(run: &Run, summary: &Value) -> Files {
     let mut texts = vec![
-        ("summary.json".to_owned(), format!("{:#}\n", summary::object(run))),
+        ("summary.json".to_owned(), format!("{summary:#}\n")),
         ("summary.csv".to_owned(), reports::csv::summary(&run.results)),
     ];
     texts.extend(
         reports::csv::all_series(&run.results).into_iter().map(|(name, text)| (format!("series/{name}"), text)),
     );
     texts.extend(reports::csv::all_tables(&run.results));
-    texts.extend(study::of_run(loaded, records));
     texts.into_iter().map(|(name, text)| (name, text.into_bytes())).collect()
 }
 
 /// Renders the HTML report and the charts. Also returns the number of PNG files that were skipped because of Ctrl-C.
 /// `resolved` is the scenario with its defaults filled in.
-fn report(args: &RunArgs, loaded: &Loaded, run: &Run, resolved: &str) -> (Files, usize) {
-    let charts = RunCharts::of(&run.results);
+fn report(
+    args: &RunArgs,
+    loaded: &Loaded,
+    (stated, explanation): (&Results, &Results),
+    resolved: &str,
+) -> (Files, usize) {
+    let charts = RunCharts::of(stated);
     // The override of `--rules` has absolute paths, which would make the page depend on its folder.
     let mut overrides = args.all_overrides();
     overrides.truncate(overrides.len() - usize::from(!args.rules.is_empty()));
     let scenario = shell_command::scenario_in_report(&args.file, &overrides);
-    let page =
-        || reports::html::run(&run.results, &charts, (&loaded.text, resolved), (&super::command(args), &scenario));
+    let page = || {
+        let is_same = explanation.sample() == stated.sample();
+        let own = (!is_same).then(|| RunCharts::of(explanation));
+        let charts = own.as_ref().unwrap_or(&charts);
+        reports::html::run(explanation, charts, (&loaded.text, resolved), (&super::command(args), &scenario))
+    };
     let image =
         |plot: &Plot| (interrupt::waited() < GRACE).then(|| (format!("plots/{}.png", plot.name), reports::png(plot)));
     let (mut files, page): (Files, _) = rayon::join(|| charts.plots().par_iter().filter_map(image).collect(), page);

@@ -161,8 +161,8 @@ fn tests_of(file: &Path, source: Result<Source, Diagnostics>) -> Vec<Test> {
 /// A stand-in for each snapshot under the paths that belongs to none of all `tests`. There are none in a run of some
 /// tests only, and none in a shard that would delete them, because an invalid file might go unnoticed there.
 fn without_test(args: &TestArgs, tests: &[Test]) -> anyhow::Result<Vec<Test>> {
-    if !args.filter.is_empty() || args.env.is_some() || args.experiment.is_some() || args.update && args.shard.is_some()
-    {
+    let is_selection = !args.filter.is_empty() || args.env.is_some() || args.experiment.is_some();
+    if is_selection || !args.set.is_empty() || args.update && args.shard.is_some() {
         return Ok(Vec::new());
     }
     let mut stored = BTreeSet::new();
@@ -209,7 +209,7 @@ fn is_selected(test: &Test, args: &TestArgs) -> bool {
 
 fn prepare(test: &mut Test, args: &TestArgs, index: &Index) {
     let Subject::Composed(source) = &test.subject else { return };
-    let overrides = [test.combination.overrides(), args.over.overrides()].concat();
+    let overrides = [test.combination.overrides(), args.set.clone(), args.over.overrides()].concat();
     let selected = source.clone().set_all(&overrides).map_err(Diagnostics::from);
     let folder = test.file.parent().unwrap_or(Path::new(""));
     let prepared = selected.clone().and_then(|source| Prepared::new(source, folder, index));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::{fs, io};
 
-use gameday_analysis::assessment::{Assessment, assess_stored};
+use gameday_analysis::assessment::{Assessment, Schedule, assess_stored};
 use gameday_analysis::record::{self, RunRecord};
 use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, gather, once};
 use scripting::Failure;
@@ -51,7 +51,7 @@ impl Running<'_> {
 
         let evidence = self.records.iter().map(|record| &record.evidence);
         let assessment = assess_stored(evidence).expect("this release stored the runs");
-        if let Some(next) = assessment.next_replications(args.cap) {
+        if let Some(next) = Schedule::of_test(args.cap).next(&assessment) {
             self.wanted = next;
             return;
         }

@@ -34,6 +34,7 @@ const ONE_WORKER: &str = r#"Scenario(
 )"#;
 
 const RUN: &str = "run s.ron --no-report --fail-on-inconclusive";
+const RUN_ONCE: &str = "run s.ron --no-report --fail-on-inconclusive --reps 1";
 
 /// A folder in which `s.ron` extends `base` with `fields`.
 fn extend(base: &str, fields: &str) -> Scratch {
@@ -52,8 +53,8 @@ fn assert_says(scratch: &Scratch, code: i32, command: &str, text: &str) {
 fn a_fault_that_spares_the_database_does_not_pass() {
     let scratch =
         extend(SHOP, r#"faults: [(name: "hang", what: Pause, target: (count: 1), when: At("30s"), lasts: "30s")]"#);
-    assert_says(&scratch, 99, RUN, "the fault hang never hit db");
-    assert_says(&scratch, 99, &format!("{RUN} --reps auto"), "FAILED");
+    assert_says(&scratch, 99, RUN_ONCE, "the fault hang never hit db");
+    assert_says(&scratch, 99, RUN, "FAILED");
     assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
 }
 
@@ -62,8 +63,8 @@ fn a_test_loses_every_zone() {
     let fields = r#"regions: { "eu": (zones: 3) }, faults: [(what: LoseZone, when: At("30s"), lasts: "20s")],
         expect: Replace([(slo: "users", good: "60%")])"#;
     let scratch = extend(SHOP, fields);
-    assert_says(&scratch, 99, RUN, "never hit zone");
-    assert!(scratch.json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap() >= 9);
+    assert_says(&scratch, 99, RUN_ONCE, "never hit zone");
+    scratch.expect(0, "test s.ron --cap 16");
 }
 
 #[test]
@@ -72,17 +73,7 @@ fn the_primary_of_a_database_is_a_kind_of_victim() {
         services: { "db": (replicas: 7, endpoints: { "get": [Use(of: "data", to: "write")] }) },
         workloads: { "users": (keys: Uniform(keys: 100)) },
         faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
-    assert_says(&extend(SHOP, fields), 99, RUN, "never hit the primary of db");
-}
-
-#[test]
-fn a_run_with_many_draws_needs_no_more_replications() {
-    let fields = r#"faults: [(what: Slow(2.0), target: (count: 1), when: Random(mean: "1s"), lasts: "1s")]"#;
-    let scratch = extend(SHOP, fields);
-    assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 1);
-
-    scratch.replace("s.ron", r#"(count: 1), when: Random(mean: "1s")"#, r#"(), when: Random(mean: "20s")"#);
-    assert_says(&scratch, 99, RUN, "of the 45 draws that a pass needs");
+    assert_says(&extend(SHOP, fields), 99, RUN_ONCE, "never hit the primary of db");
 }
 
 #[test]
@@ -101,22 +92,22 @@ fn a_fault_whose_harm_lies_after_the_end_does_not_pass() {
     let pod = r#"services: { "db": (pod: (startup: "1min", termination: (pre_stop: "20s"))) }"#;
     for (fault, at) in [("Crash", "119.6s"), ("Pause", "119.6s"), ("DeletePods", "105s"), ("DeletePods", "99.6s")] {
         let fields = format!(r#"{pod}, faults: [(what: {fault}, target: (service: "db"), when: At("{at}"))]"#);
-        assert_says(&extend(SHOP, &fields), 99, RUN, "the run ends");
+        assert_says(&extend(SHOP, &fields), 99, RUN_ONCE, "the run ends");
     }
 }
 
 #[test]
-fn a_hot_shard_gets_many_draws() {
+fn a_fault_that_rarely_hits_the_hot_shard_does_not_pass() {
     let fields = r#"components: { "rows": Database(sharding: Ranges(shards: 16), records: 1600) },
         services: { "db": (replicas: 16, endpoints: { "get": [Use(of: "rows", to: "write")] }) },
         workloads: { "users": (keys: Zipf(keys: 1600, exponent: 2.0)) }, expect: [(slo: "users", good: "99.5%")],
         faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
     let scratch = extend(SHOP, fields);
-    assert_eq!(scratch.json(99, "test s.ron --cap 64")["tests"][0]["replications"], 64);
+    scratch.expect(99, RUN);
 
     let even_load = r#"workloads: { "batch": (to: "db", rate: "200/s", keys: Uniform(keys: 1600)),"#;
     scratch.replace("s.ron", "workloads: {", even_load);
-    assert_says(&scratch, 0, "run s.ron --no-report --reps 4 --no-fail", "may be luck");
+    scratch.expect(99, "test s.ron --cap 64");
 }
 
 /// Asserts that `test` passes on none of six seeds.
@@ -164,6 +155,9 @@ fn a_replication_without_its_rare_event_does_not_pass() {
         components: { "row": Lock(session_timeout: "25s") }, faults: [(what: Crash, target: (service: "web", pod: 0), when: At("20s"))]"#,
         r#"workloads: { "users": (policies: [CircuitBreaker(window: Calls(10), minimum_calls: 10, wait: "30s")]) },
         faults: [(what: Errors("18%"), target: (service: "web"), when: At("20s"), lasts: "5s")], expect: Replace([(slo: "users", good: "97%")])"#,
+        r#"faults: [(what: Pause, target: (service: "web"), when: At("10s"), lasts: Exponential(mean: "3s"))]"#,
+        r#"faults: [(what: Slow(99.0), target: (service: "web"), lasts: "40s",
+            when: Script(code: "if now == 20 { strength(if random() < 0.1 { 99 } else { 1.1 }); inject(); }"))]"#,
         r#"services: { "web": (error_rate: "0.02%") }, expect: [(slo: "users", good: "100%")]"#,
         r#"duration: "10min", faults: [(what: Errors("100%"), target: (service: "web"), when: Random(mean: "10s"), lasts: "1s")],
         expect: Replace([(slo: "users", good: "96%", during: Between("60s", "70s"))])"#,
@@ -201,13 +195,6 @@ fn a_lucky_request_is_no_recovery_while_its_pod_is_missing() {
 }
 
 #[test]
-fn one_round_of_a_monkey_is_not_enough() {
-    let fields = r#"services: { "web": (replicas: 200) },
-        faults: [(what: Slow(2.0), target: (service: "web"), when: Monkey(level: 0.3, every: "1h", from: "5s"), lasts: "15s")]"#;
-    assert_says(&extend(ONE_WORKER, fields), 99, RUN, "5 of the 45 draws");
-}
-
-#[test]
 fn percentages_of_faults_and_components_need_enough_requests() {
     for metric in ["slow.good.during", "pages.hit_ratio"] {
         let fields = format!(
@@ -216,7 +203,7 @@ fn percentages_of_faults_and_components_need_enough_requests() {
             workloads: {{ "users": (keys: Uniform(keys: 2)) }}, expect: [(metric: "{metric}", above: "99.999%")],
             faults: [(name: "slow", what: Slow(2.0), target: (service: "web"), when: At("30s"), lasts: "20s")]"#
         );
-        assert_says(&extend(ONE_WORKER, &fields), 99, RUN, "of about 300,000 that would decide");
+        assert_says(&extend(ONE_WORKER, &fields), 99, RUN_ONCE, "of about 300,000 that would decide");
     }
 }
 
@@ -228,7 +215,7 @@ fn bad_luck_does_not_fail_a_test() {
         r#"duration: "5min", workloads: { "users": (rate: "1/s") }, expect: Replace([(slo: "users", good: "80%")]),
         faults: [(what: Errors("100%"), target: (service: "web"), when: Random(mean: "20s", until: "260s"), lasts: "1s")]"#,
     ] {
-        extend(ONE_WORKER, &format!("{fields}, experiments: {{ {seeds} }}")).expect(0, "test s.ron");
+        extend(ONE_WORKER, &format!("{fields}, experiments: {{ {seeds} }}")).expect(0, "test s.ron --cap 32");
     }
 }
 
@@ -238,13 +225,6 @@ fn a_comparison_that_spares_a_victim_cannot_find_no_difference() {
         faults: [(what: Slow(1.1), target: (count: 1), when: At("30s"), lasts: "20s")]"#;
     let comparison = extend(SHOP, fields).json(0, "compare s.ron --set faults[0].lasts=40s --reps 3 --metric ok_share");
     assert_eq!(comparison["comparisons"][0]["verdict"], "Inconclusive");
-}
-
-#[test]
-fn a_version_that_crashes_at_random_gets_many_draws() {
-    let fields = r#"allow: [Restarts("api")],
-        releases: [(service: "api", when: At("10s"), version: (name: "v2", crash_after: Exponential(mean: "1h")))]"#;
-    assert_eq!(extend(SHOP, fields).json(0, "test s.ron")["tests"][0]["replications"], 64);
 }
 
 #[test]
@@ -265,11 +245,12 @@ fn five_nines_need_300_000_requests() {
         r#"metric: "availability", above: "99.999%""#,
         r#"metric: "error_rate", below: "0.001%""#,
     ] {
-        assert_says(&extend(SHOP, &format!("expect: [({check})]")), 99, RUN, "of about 300,000 that would decide");
+        assert_says(&extend(SHOP, &format!("expect: [({check})]")), 99, RUN_ONCE, "of about 300,000 that would decide");
     }
 
     let scratch = extend(SHOP, r#"expect: [(slo: "users", good: "99.9%")]"#);
-    assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 3);
+    scratch.expect(99, RUN_ONCE);
+    scratch.expect(0, &format!("{RUN} --cap 3"));
 }
 
 #[test]
@@ -280,7 +261,7 @@ fn counts_and_maxima_must_hold_in_every_replication() {
     ] {
         let scratch = extend(STORE, &format!("expect: [({check})]"));
         assert_says(&scratch, 99, &format!("{RUN} --reps 16"), reason);
-        assert_says(&scratch, 99, RUN, "never hit the leader of kv");
+        assert_says(&scratch, 99, RUN_ONCE, "never hit the leader of kv");
         assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
     }
 }
@@ -307,7 +288,7 @@ fn a_fault_by_role_must_meet_each_member_that_can_lead() {
     ] {
         let scratch = extend(STORE, &fields(fault, 1, "90%"));
         for seed in 1..=6 {
-            assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "was the leader");
+            assert_says(&scratch, 99, &format!("{RUN_ONCE} --seed {seed}"), "was the leader");
         }
     }
 
@@ -323,7 +304,7 @@ fn the_zone_of_the_leader_is_a_draw() {
     // The only replica is in the zone of one member in three.
     let scratch = extend(STORE, fields);
     for seed in 1..=6 {
-        assert_says(&scratch, 99, &format!("{RUN} --seed {seed}"), "was the leader");
+        assert_says(&scratch, 99, &format!("{RUN_ONCE} --seed {seed}"), "was the leader");
     }
 }
 
@@ -337,13 +318,13 @@ fn a_stopped_leader_is_a_draw_only_among_several_regions() {
         r#""eu": (city: "frankfurt", zones: 1), "uk": (city: "london", zones: 1), "fr": (city: "paris", zones: 1)"#;
     let store = store.replace(r#""eu": (zones: 3)"#, regions);
     let store = store.replace("Store()", r#"Store(group: (regions: ["eu", "uk", "fr"]))"#);
-    assert_says(&extend(&store, check), 99, RUN, "was the leader");
+    assert_says(&extend(&store, check), 99, RUN_ONCE, "was the leader");
 }
 
 #[test]
 fn a_random_busy_period_does_not_fail_but_a_growing_queue_does() {
     let scratch = extend(QUEUES, "");
-    assert_says(&scratch, 99, RUN, "INCONCLUSIVE");
+    assert_says(&scratch, 99, RUN_ONCE, "INCONCLUSIVE");
     scratch.expect(0, "test s.ron");
     drop(scratch);
 
@@ -394,9 +375,9 @@ fn a_peak_after_the_end_is_reported() {
         let times = (0..3700).step_by(2).chain(3700..4900).map(|tenths| format!("{}\n", f64::from(tenths) / 10.0));
         scratch.write("times.csv", &format!("t_s\n{}", String::from_iter(times)));
         assert_says(&scratch, 0, "check s.ron", "the load of users peaks at 3min");
-        assert_says(&scratch, 99, RUN, "the load of users peaks at 3min");
-        scratch.expect(0, &format!("{RUN} --duration 4min"));
-        scratch.expect(0, &format!(r#"{RUN} --set allow=[NoEffect("users")]"#));
+        assert_says(&scratch, 99, RUN_ONCE, "the load of users peaks at 3min");
+        scratch.expect(0, &format!("{RUN_ONCE} --duration 4min"));
+        scratch.expect(0, &format!(r#"{RUN_ONCE} --set allow=[NoEffect("users")]"#));
     }
 }
 
@@ -423,20 +404,6 @@ fn a_fault_on_a_random_follower_must_hit_the_one_that_clients_use() {
     for seed in 1..=6 {
         scratch.expect(99, &format!("run store.ron --seed {seed} --no-report --fail-on-inconclusive"));
     }
-}
-
-#[test]
-fn a_script_that_reads_the_load_gets_as_many_replications_as_one_that_reads_a_metric() {
-    let replications = |condition: &str| {
-        let fields = format!(
-            r#"faults: [(what: Slow(1.1), target: (service: "web"), lasts: "20s",
-                when: Script(code: "if now == 20 && {condition} {{ inject() }}"))]"#
-        );
-        extend(ONE_WORKER, &fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap()
-    };
-
-    assert!(replications("targets()[0].number == 0") < 45);
-    assert!(replications("targets()[0].in_flight < 9") >= 45);
 }
 
 const POOL: &str = r#"Scenario(
@@ -469,32 +436,6 @@ fn a_fixed_place_does_not_pass_because_the_scheduler_put_the_pod_elsewhere() {
 }
 
 #[test]
-fn the_zone_of_a_primary_is_a_draw_although_each_zone_has_one_pod() {
-    let fields = r#"components: { "rows": Database(replication: Leader(failover: After("10s"))) },
-        services: { "web": (replicas: 3, endpoints: { "get": [Use(of: "rows", to: "write")] }) },
-        faults: [(what: Slow(1.1), target: (zone: 0), when: At("20s"), lasts: "30s")]"#;
-
-    // The primary needs three hits, and is in that zone in one replication of three.
-    assert!(extend(POOL, fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap() >= 10);
-}
-
-#[test]
-fn pools_hot_pods_and_neighbours_get_many_placements() {
-    for (services, keys, target) in [
-        (r#""web": (replicas: 2)"#, "", r#"pool: "first""#),
-        (r#""web": (replicas: 3, balancer: ConsistentHash())"#, "keys: Zipf(keys: 5, exponent: 3.0)", "zone: 0"),
-        (r#""jobs": (replicas: 1)"#, "", "zone: 0"),
-    ] {
-        let fields = format!(
-            r#"services: {{ {services} }}, workloads: {{ "users": (rate: "20/s", {keys}) }},
-            faults: [(what: Slow(1.1), target: ({target}), when: At("20s"), lasts: "30s")]"#
-        );
-        let replications = extend(POOL, &fields).json(0, "test s.ron")["tests"][0]["replications"].as_u64().unwrap();
-        assert!(replications >= 45, "{services}: {replications}");
-    }
-}
-
-#[test]
 fn a_fault_on_one_of_many_nodes_needs_enough_replications_to_meet_a_pod() {
     for fault in
         [r#"target: (node: 2), when: At("20s")"#, r#"when: Script(code: "if now == 20 { inject(targets()[2]) }")"#]
@@ -515,6 +456,6 @@ fn a_place_is_no_draw_if_chance_cannot_change_what_runs_there() {
     let fault = r#"faults: [(what: Slow(1.1), target: (zone: 0), when: At("20s"), lasts: "30s")]"#;
     for fields in [r#"services: { "web": (replicas: 3) }"#, "cluster: (scheduler: (ties: Name))"] {
         let scratch = extend(POOL, &format!("{fields}, {fault}"));
-        assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 1, "{fields}");
+        scratch.expect(0, RUN_ONCE);
     }
 }

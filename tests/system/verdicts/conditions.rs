@@ -152,7 +152,7 @@ fn only_a_command_that_runs_the_scorecard_passes_a_minimum_score() {
 fn reps_auto_adds_replications_until_a_check_is_decided() {
     let text = scenario(OPEN, &[r#"expect: [(metric: "error_rate", below: "2.08%")]"#]);
     let scratch = Scratch::new("reps-auto", "s.ron", &text.replace("workers: 4,", r#"workers: 4, error_rate: "2%","#));
-    assert_eq!(json(&scratch, "run s.ron --no-report").1["verdict"], "inconclusive");
+    assert_eq!(json(&scratch, "run s.ron --no-report --reps 1").1["verdict"], "inconclusive");
     let (code, decided) = json(&scratch, "run s.ron --no-report --reps auto --fail-on-inconclusive");
     assert!(code == 0 && decided["replications"].as_u64() > Some(1), "{decided}");
     assert_eq!(json(&scratch, "run s.ron --no-report --reps auto --cap 2").1["replications"], 2);
@@ -183,7 +183,7 @@ fn one_lucky_rollback_does_not_show_that_rollbacks_are_likely() {
         ),
         ("--reps auto --set expect[0].above=0.5 --set releases[0].version.error_rate=10%", "pass"),
     ] {
-        let (_, summary) = json(&scratch, &format!("run s.ron --no-report {options}"));
+        let (_, summary) = json(&scratch, &super::run_as_stated(options));
         assert_eq!(summary["verdict"], verdict, "{options}\n{summary:#}");
     }
     assert_eq!(scratch.code(&["test", "s.ron"]), 99);

@@ -17,7 +17,7 @@ fn scratch(name: &str, body: &str) -> Scratch {
 
 /// The verdict of a run with these options, and the messages of the conditions that do not pass.
 fn run(scratch: &Scratch, options: &str) -> (String, String) {
-    let (_, summary) = json(scratch, format!("run s.ron --no-report {options}").trim_end());
+    let (_, summary) = json(scratch, &super::run_as_stated(options));
     let conditions = summary["conditions"].as_array().into_iter().flatten().filter(|own| own["verdict"] != "pass");
     let messages: Vec<&str> = conditions.filter_map(|own: &Value| own["message"].as_str()).collect();
     (summary["verdict"].as_str().unwrap().to_owned(), messages.join("; "))

@@ -9,6 +9,7 @@ mod hidden_outages;
 mod known_truth;
 mod recommendations;
 mod releases;
+mod sampling;
 mod unknowns;
 
 use serde_json::Value;
@@ -24,6 +25,12 @@ fn json(scratch: &Scratch, arguments: &str) -> (i32, Value) {
     let errors = String::from_utf8_lossy(&output.stderr);
     let object = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("gameday {arguments}: {errors}"));
     (output.status.code().unwrap(), object)
+}
+
+/// The command that runs `s.ron` with `options`. It adds no replications, unless they ask for some.
+fn run_as_stated(options: &str) -> String {
+    let cap = if options.contains("--reps") { "" } else { " --cap 1" };
+    format!("run s.ron --no-report{cap} {options}").trim_end().to_owned()
 }
 
 /// Runs gameday with `arguments`, and then the `gameday run` command that it suggests, with `--fail-on-inconclusive`.

@@ -32,7 +32,7 @@ fn a_release_whose_harm_comes_after_the_run_is_inconclusive() {
         (CANARY, r#"error_rate: "10%""#, "before the release api v2 is promoted", r#"Harm("blocked_rollout")"#),
     ] {
         let scratch = Scratch::new("late-harm", "s.ron", &scenario(rollout, defect));
-        let run = |options: &str| json(&scratch, &format!("run s.ron --no-report {options}")).1;
+        let run = |options: &str| json(&scratch, &super::run_as_stated(options)).1;
         let summary = run("--reps 1");
         assert_eq!(summary["verdict"], "inconclusive", "{defect}");
         assert!(summary["conditions"].to_string().contains(message), "{summary:#}");
@@ -75,9 +75,8 @@ fn a_count_that_passes_by_luck_is_not_confirmed() {
     let text = scenario(ANALYSED, r#"error_rate: "1%""#)
         .replace("expect: [", r#"expect: [(metric: "api v2.harmed", below: 10), "#);
     let scratch = Scratch::new("lucky-count", "s.ron", &text);
-    let (code, output) = scratch.code_and_output(&["run", "s.ron", "--no-report"]);
-    assert!(code == 0 && output.contains("may be luck"), "{output}");
-    assert_eq!(json(&scratch, "run s.ron --no-report --reps auto").1["verdict"], "fail");
+    assert!(scratch.expect(0, "run s.ron --no-report --reps 1").contains("`gameday test` runs more"));
+    assert_eq!(json(&scratch, "run s.ron --no-report").1["verdict"], "fail");
     assert_eq!(scratch.code(&["test", "s.ron"]), 99);
 
     // Whatever the count, the version is promoted in some replications, where its errors then last.
@@ -102,7 +101,7 @@ fn one_run_without_a_failure_does_not_rule_out_random_errors() {
         ("--set expect[0].below=10", "pass"),
         ("--set releases[0].version.error_rate=0%", "pass"),
     ] {
-        let (_, summary) = json(&scratch, &format!("run s.ron --no-report {options}"));
+        let (_, summary) = json(&scratch, &super::run_as_stated(options));
         assert_eq!(summary["checks"][0]["verdict"], verdict, "{options}");
     }
 }
@@ -122,7 +121,7 @@ const UNFINISHED_CANARY: &str = r#"Scenario(
 #[test]
 fn an_unfinished_canary_is_inconclusive_whichever_setting_makes_its_version_differ() {
     let scratch = Scratch::new("unfinished-canary", "s.ron", UNFINISHED_CANARY);
-    let verdict = |options: &str| json(&scratch, &format!("run s.ron --no-report {options}")).1["verdict"].take();
+    let verdict = |options: &str| json(&scratch, &super::run_as_stated(options)).1["verdict"].take();
     let limited = r#"--set releases[0].version.pod=(cpu_limit:"100m")"#;
 
     assert_eq!(verdict("--set releases[0].version.latency=1.0"), "pass");

@@ -4,9 +4,9 @@
 use sim_core::results::Verdict;
 
 use super::Evidence;
-use super::random_faults::Coverage;
+use super::random_faults::has_random_harm;
 use crate::metrics::check_samples::CheckSample;
-use crate::metrics::confidence_intervals::latency::{self, Batch, PackedBatch};
+use crate::metrics::confidence_intervals::latency::Latencies;
 use crate::metrics::confidence_intervals::share::Share;
 use crate::metrics::confidence_intervals::{self, Estimate, Support};
 
@@ -14,15 +14,19 @@ use crate::metrics::confidence_intervals::{self, Estimate, Support};
 const WITHIN_REACH: f64 = 0.7;
 
 /// The sources of chance in a set of replications.
-pub(super) struct Chance<'a> {
-    pub(super) faults: Coverage<'a>,
+pub(super) struct Chance {
+    /// Whether chance decides when a fault comes, or which kind of victim it has.
+    has_random_harm: bool,
     /// Whether nothing disturbs the system, so that its only incidents are random busy periods.
     pub(super) is_steady: bool,
 }
 
-impl<'a> Chance<'a> {
-    pub(super) fn of(replications: &[&'a Evidence]) -> Chance<'a> {
-        Chance { faults: Coverage::of(replications), is_steady: replications.iter().all(|evidence| evidence.is_steady) }
+impl Chance {
+    pub(super) fn of(replications: &[&Evidence]) -> Chance {
+        Chance {
+            has_random_harm: replications.iter().copied().any(has_random_harm),
+            is_steady: replications.iter().all(|evidence| evidence.is_steady),
+        }
     }
 }
 
@@ -31,15 +35,17 @@ pub(super) struct CheckEstimate {
     pub(super) estimate: Estimate,
     /// The requests behind the value, if it is a percentage of them.
     pub(super) share: Option<Share>,
+    pub(super) replications: usize,
 }
 
 /// Estimates a check whose `samples` have these `values`. Returns `None` if it has none.
-pub(super) fn estimate(samples: &[&CheckSample], values: &[f64], chance: &Chance<'_>) -> Option<CheckEstimate> {
+pub(super) fn estimate(samples: &[&CheckSample], values: &[f64], chance: &Chance) -> Option<CheckEstimate> {
     let rule = &samples[0].rule;
+    let replications = samples.len();
     if rule.is_maximum {
         let margin = |value: &f64| rule.margin(*value).unwrap_or(f64::NEG_INFINITY);
         let worst = values.iter().copied().min_by(|a, b| margin(a).total_cmp(&margin(b)))?;
-        return Some(CheckEstimate { estimate: Estimate::alone(worst), share: None });
+        return Some(CheckEstimate { estimate: Estimate::alone(worst), share: None, replications });
     }
 
     let batches: Vec<f64> = samples[0].batches.iter().map(|value| value.unwrap_or(f64::NAN)).collect();
@@ -49,17 +55,17 @@ pub(super) fn estimate(samples: &[&CheckSample], values: &[f64], chance: &Chance
         // In a single replication, a scheduled outage would look like a random burst.
         if samples.len() > 1 {
             share = share.with_bursts_in(values);
-        } else if chance.is_steady || chance.faults.is_uneven() {
+        } else if chance.is_steady || chance.has_random_harm {
             share = share.with_bursts_in(&batches);
         }
         share.burst = share.burst.max(unseen_burst(samples, chance).unwrap_or(1.0));
-        return Some(CheckEstimate { estimate: share.widen(plain), share: Some(share) });
+        return Some(CheckEstimate { estimate: share.widen(plain), share: Some(share), replications });
     }
 
     // Do not pool latencies if the mean is infinite, because that would hide a replication in which nothing succeeded.
     let is_pooled = rule.at_least.is_none() && plain.value.is_finite();
     let estimate = is_pooled.then(|| pooled_latency(samples)).flatten().unwrap_or(plain);
-    Some(CheckEstimate { estimate, share: None })
+    Some(CheckEstimate { estimate, share: None, replications })
 }
 
 /// The number of requests that the check counts, if it is about their outcomes.
@@ -74,7 +80,7 @@ pub(super) fn least_burst(samples: &[&CheckSample]) -> f64 {
 
 /// The number of requests that one long queue would make bad, if it could reach a threshold or a limit. A run that
 /// happens to lack such a queue has few bad requests, which look independent.
-fn unseen_burst(samples: &[&CheckSample], chance: &Chance<'_>) -> Option<f64> {
+fn unseen_burst(samples: &[&CheckSample], chance: &Chance) -> Option<f64> {
     let threshold_ms =
         samples.iter().filter_map(|sample| sample.queue_limit_ms).chain(samples[0].rule.within_ms).reduce(f64::min)?;
     if !chance.is_steady && samples.iter().any(|sample| sample.is_disrupted) {
@@ -87,16 +93,16 @@ fn unseen_burst(samples: &[&CheckSample], chance: &Chance<'_>) -> Option<f64> {
         true => tail.range.1 > WITHIN_REACH * threshold_ms,
         false => tail.range.1 > threshold_ms && tail.support == Support::FewBusyPeriods,
     };
-    is_within_reach.then(|| latencies(samples).map(latency::busy_period_size))?
+    is_within_reach.then(|| latencies(samples).map(|all| all.busy_period_size()))?
 }
 
 fn pooled_latency(samples: &[&CheckSample]) -> Option<Estimate> {
-    samples.iter().find_map(|sample| sample.rule.statistic)?.estimate(latencies(samples)?)
+    let statistic = samples.iter().find_map(|sample| sample.rule.statistic)?;
+    Some(latencies(samples)?.estimate(statistic))
 }
 
-fn latencies(samples: &[&CheckSample]) -> Option<Vec<Vec<Batch<'static>>>> {
-    let rows = samples.iter().filter_map(|sample| sample.latency.as_ref());
-    rows.map(|batches| batches.iter().map(PackedBatch::unpack).collect()).collect()
+fn latencies(samples: &[&CheckSample]) -> Option<Latencies> {
+    Latencies::new(samples.iter().filter_map(|sample| sample.latency.as_deref()))
 }
 
 /// The number of requests at which the same percentage would decide the check, rounded up to two digits. `None` if

@@ -6,9 +6,9 @@
 //! interval. If the data does not support a confidence interval, a more cautious range is used. The results do not show
 //! that range.
 //!
-//! A fault or an incident widens the range, although the variation that it causes is not sampling noise. In a run with
-//! a fault or an incident, a check therefore fails if its observed value misses the limit. If chance can explain that,
-//! more replications can overturn it. The random busy periods of an undisturbed system are only sampling noise.
+//! A fault or an incident widens the range, although the variation that it causes is not sampling noise. With either,
+//! a check therefore also fails if its value and half of its replications miss the limit. The random busy periods of an
+//! undisturbed system are only sampling noise.
 //!
 //! A count that must be below 1, a percentage that must be 100%, and a maximum must meet their limit in every
 //! replication, not only on average.
@@ -27,6 +27,7 @@ use sim_core::results::{Check, Verdict};
 use sim_core::stats::{Interval, mean};
 
 use super::check_estimates::{self, Chance, CheckEstimate, requests_to_decide};
+use super::schedule::FEWEST;
 use super::{AssessedCheck, CheckId, Evidence};
 use crate::metrics::alerts::AlertSample;
 use crate::metrics::check_samples::{CheckSample, Observation, Rule};
@@ -34,8 +35,6 @@ use crate::metrics::confidence_intervals::Support;
 use crate::metrics::confidence_intervals::share::Share;
 use crate::metrics::{LEVEL, PROBABILITY};
 
-/// Chance can move a count of independent events by this many standard deviations.
-const COUNT_NOISE: f64 = 3.0;
 const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
                           longer run or more replications";
 const UNSTARTED_JOURNEYS: &str = "the `users` were held up, and the journeys that they did not start could change this; \
@@ -43,26 +42,49 @@ const UNSTARTED_JOURNEYS: &str = "the `users` were held up, and the journeys tha
 const UNFINISHED_JOURNEYS: &str = "the journeys that are still under way at the end could change this; lengthen the run, or \
                                    add a `warm_up` that is longer than a journey";
 const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
+/// A replication can stand for a failed check if it misses the limit by this fraction of the check's own miss.
+const TYPICAL_MISS: f64 = 0.5;
 
-pub(super) fn assess(replications: &[&Evidence], chance: &Chance<'_>) -> Vec<AssessedCheck> {
+pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
+    let chance = Chance::of(replications);
+
     let mut checks = violated_guarantees(replications);
     for index in 0..replications[0].checks.len() {
         let samples: Vec<&CheckSample> = replications.iter().filter_map(|own| own.checks.get(index)).collect();
-        checks.push(match replications[0].findings {
+        let mut assessed = match replications[0].findings {
             Some(_) => super::estimates::check(index, &samples),
-            None => check(index, &samples, chance),
-        });
+            None => check(index, &samples, &chance),
+        };
+        assessed.example = example(replications, index, assessed.margin);
+        checks.push(assessed);
     }
     checks
 }
 
+/// The first replication that misses the limit of the check `index` about as far as all do, whose margin is `margin`.
+/// If none misses it that far, the worst one that misses it.
+fn example(replications: &[&Evidence], index: usize, margin: Option<f64>) -> Option<u32> {
+    let enough = TYPICAL_MISS * margin.filter(|margin| *margin < 0.0).unwrap_or(f64::NEG_INFINITY);
+
+    let misses = (0..).zip(replications).filter_map(|(replication, evidence)| {
+        let CheckSample { rule, observation, .. } = evidence.checks.get(index)?;
+        let value = observation.value().filter(|value| rule.is_missed_by(*value))?;
+        Some((replication, rule.margin(value)?.max(enough)))
+    });
+    misses.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(replication, _)| replication)
+}
+
 /// A failed check for each consensus group that violated a guarantee. These are too serious to need an `expect` entry.
 fn violated_guarantees(replications: &[&Evidence]) -> Vec<AssessedCheck> {
-    let mut by_store: IndexMap<&String, (&String, usize)> = IndexMap::new();
-    for (store, description) in replications.iter().flat_map(|evidence| &evidence.violations) {
-        by_store.entry(store).or_insert((description, 0)).1 += 1;
+    // For each store: the first violation, its replication, and the number of replications that have one.
+    let mut by_store: IndexMap<&String, (&String, u32, usize)> = IndexMap::new();
+    for (replication, evidence) in (0..).zip(replications) {
+        for (store, description) in &evidence.violations {
+            by_store.entry(store).or_insert((description, replication, 0)).2 += 1;
+        }
     }
-    let check = |(store, (description, count)): (&String, (&String, usize))| AssessedCheck {
+
+    let check = |(store, (description, first, count)): (&String, (&String, u32, usize))| AssessedCheck {
         id: CheckId::Guarantees(store.clone()),
         check: Check {
             figure: Check::guarantees_id(store),
@@ -80,20 +102,21 @@ fn violated_guarantees(replications: &[&Evidence]) -> Vec<AssessedCheck> {
         margin: None,
         is_certain: true,
         expects_harm: false,
-        is_single_value: false,
-        may_be_unlucky: false,
-        growth: None,
+        misses: count as u32,
+        example: Some(first),
+        is_final_failure: true,
     };
     by_store.into_iter().map(check).collect()
 }
 
 /// Judges one check from its sample in each replication.
-fn check(index: usize, samples: &[&CheckSample], chance: &Chance<'_>) -> AssessedCheck {
+fn check(index: usize, samples: &[&CheckSample], chance: &Chance) -> AssessedCheck {
     let rule = &samples[0].rule;
     let values: Vec<f64> = samples.iter().filter_map(|sample| sample.observation.value()).collect();
+    let misses = values.iter().filter(|value| rule.is_missed_by(**value)).count();
     let found = check_estimates::estimate(samples, &values, chance);
     let (verdict, reason) = match &found {
-        Some(found) => judge(samples, &values, found, chance.is_steady),
+        Some(found) => judge(samples, (&values, misses), found, chance.is_steady),
         None if samples.iter().all(|sample| sample.observation == Observation::EmptyWindow) => {
             let help = match rule.during {
                 During::Recovered(_) => "give the faults a `lasts` that ends early enough, or lengthen the run",
@@ -106,11 +129,8 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance<'_>) -> Assesse
         }
         None => (Verdict::Inconclusive, "the metric has no observations".to_owned()),
     };
-    let is_unlucky =
-        verdict == Verdict::Fail && found.as_ref().is_some_and(|found| may_be_unlucky(samples, found, chance));
-    // Without any bad request, the number of requests that a pass needs is known.
-    let spotless = found.as_ref().and_then(|found| found.share).filter(|share| [0.0, 100.0].contains(&share.percent));
-    let growth = spotless.and_then(|share| Some(requests_to_decide(samples[0], share)? as f64 / share.requests));
+    let is_broken = rule.is_for_each_replication() && misses > 0;
+    let is_clear_miss = found.as_ref().is_some_and(|found| rule.excludes(found));
 
     let alerts: Vec<&AlertSample> = samples.iter().filter_map(|sample| sample.alerts.as_ref()).collect();
     let is_open = verdict != Verdict::Fail && !alerts.is_empty();
@@ -127,19 +147,16 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance<'_>) -> Assesse
     let margin = value.and_then(|value| rule.margin(value));
     let is_certain = match verdict {
         Verdict::Pass => true,
-        // In a run with an incident, the verdict uses only the observed value, so the interval may still meet the limit.
+        // With an incident, a check can fail although its interval still meets the limit.
         Verdict::Fail => {
             let could_pass = [low, high].into_iter().flatten().any(|end| rule.margin(end).is_some_and(|own| own > 0.0));
-            !could_pass || margin.is_some_and(|margin| margin > 0.0)
+            is_broken || is_clear_miss || !could_pass || margin.is_some_and(|margin| margin > 0.0)
         }
         Verdict::Inconclusive => {
             value.is_none_or(|value| depends_on_unfinished_journeys(samples, (value, value)) && margin > Some(0.0))
                 || has_unmeasured_time(samples)
         }
     };
-    // An interval cannot cover the draws that a fault has not made.
-    let is_covered = rule.during == During::BeforeFaults || !chance.faults.is_uneven() || chance.faults.is_complete();
-    let (low, high) = low.zip(high).filter(|_| is_covered).unzip();
 
     let Rule { figure, demand, during, unit, name, .. } = rule.clone();
     AssessedCheck {
@@ -150,50 +167,41 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance<'_>) -> Assesse
         margin: survivor_margin.or(margin),
         is_certain,
         expects_harm: rule.expects_harm,
-        is_single_value: samples.len() == 1
-            && (rule.is_for_each_replication() || estimate.is_some_and(|estimate| estimate.support == Support::Value)),
-        may_be_unlucky: is_unlucky
-            || survivor_margin.is_some() && chance.faults.is_uneven() && !chance.faults.has_enough_draws(),
-        growth,
+        misses: misses as u32,
+        example: None,
+        is_final_failure: is_broken || verdict == Verdict::Fail && is_certain && samples.len() >= FEWEST as usize,
     }
 }
 
-/// Whether the check fails, but may do so only by bad luck.
-fn may_be_unlucky(samples: &[&CheckSample], found: &CheckEstimate, chance: &Chance<'_>) -> bool {
-    let rule = &samples[0].rule;
-    let could_pass = |(low, high): (f64, f64)| rule.verdict(low, high) != Verdict::Fail;
-    if rule.is_for_each_replication() || !found.estimate.value.is_finite() {
-        return false;
-    }
-
-    if chance.faults.is_uneven() && !chance.faults.has_enough_draws() {
-        true
-    } else if chance.faults.is_random() {
-        could_pass(found.estimate.range) || found.estimate.support == Support::Value && samples.len() == 1
-    } else if rule.is_count && samples.len() == 1 {
-        let count = found.estimate.value;
-        could_pass((count - COUNT_NOISE * count.sqrt(), count + COUNT_NOISE * count.sqrt()))
-    } else {
-        found.share.is_some_and(|share| could_pass(share.range()))
-    }
-}
-
-fn judge(samples: &[&CheckSample], values: &[f64], found: &CheckEstimate, is_steady: bool) -> (Verdict, String) {
+/// Judges the estimate of a check. `misses` of its `values` miss the limit.
+fn judge(
+    samples: &[&CheckSample],
+    (values, misses): (&[f64], usize),
+    found: &CheckEstimate,
+    is_steady: bool,
+) -> (Verdict, String) {
     let rule = &samples[0].rule;
     let estimate = found.estimate;
 
-    let misses = values.iter().filter(|value| rule.verdict(**value, **value) == Verdict::Fail).count();
-    if rule.is_for_each_replication() && misses > 0 {
-        let what = if rule.is_count { "the count is not zero" } else { "the limit is missed" };
-        let reason = format!("{what} in {misses} of {} replications", samples.len());
-        return (Verdict::Fail, if samples.len() > 1 { reason } else { String::new() });
+    let is_disrupted = !is_steady && samples.iter().any(|sample| sample.is_disrupted);
+    let is_usual_miss = is_disrupted && rule.is_missed_by(estimate.value) && 2 * misses >= values.len();
+    if rule.is_for_each_replication() && misses > 0 || rule.excludes(found) || is_usual_miss {
+        let reason = match samples.len() {
+            1 if estimate.value.is_infinite() => "no request succeeded".to_owned(),
+            1 => String::new(),
+            all if estimate.value.is_infinite() => {
+                let count = values.iter().filter(|value| value.is_infinite()).count();
+                format!("no request succeeded in {count} of {all} replications")
+            }
+            all if rule.is_count && rule.is_for_each_replication() => {
+                format!("the count is not zero in {misses} of {all} replications")
+            }
+            all => format!("the limit is missed in {misses} of {all} replications"),
+        };
+        return (Verdict::Fail, reason);
     }
 
-    let is_disrupted = !is_steady && samples.iter().any(|sample| sample.is_disrupted);
     match rule.verdict(estimate.range.0, estimate.range.1) {
-        Verdict::Inconclusive if rule.verdict(estimate.value, estimate.value) == Verdict::Fail && is_disrupted => {
-            (Verdict::Fail, "the run had a fault or an incident, so this miss is not treated as chance".to_owned())
-        }
         Verdict::Inconclusive => (Verdict::Inconclusive, doubt(samples[0], found)),
         Verdict::Pass if depends_on_unfinished_journeys(samples, estimate.range) => {
             let mut unfinished = samples.iter().filter_map(|sample| sample.unfinished_journeys);
@@ -316,6 +324,19 @@ impl Rule {
         self.is_maximum
             || self.at_least == Some(100.0)
             || self.is_count && self.below == Some(1.0) && self.above.is_none()
+    }
+
+    fn is_missed_by(&self, value: f64) -> bool {
+        self.verdict(value, value) == Verdict::Fail
+    }
+
+    /// Whether the whole range of an estimate misses the limit.
+    ///
+    /// If three replications in ten collapse, Student's interval reaches 100% good requests, which they rule out. The
+    /// bound for few failures does not, so it counts too once the replications have measured the size of a burst.
+    fn excludes(&self, found: &CheckEstimate) -> bool {
+        let of_share = found.share.filter(|_| found.replications >= FEWEST as usize).map(Share::range);
+        of_share.into_iter().chain([found.estimate.range]).any(|(low, high)| self.verdict(low, high) == Verdict::Fail)
     }
 
     /// The verdict on a metric whose value is between `low` and `high`.

@@ -1,7 +1,10 @@
 //! Judges the conditions that a pass needs besides the checks.
 //!
 //! Harm that was observed fails a run, in whichever replication it occurred. Evidence that is missing makes the run
-//! inconclusive, and the condition names what would supply it.
+//! inconclusive, and the condition names what would supply it. In a large sample, some replication always ends just
+//! after a random fault, so missing evidence counts only if [enough replications](counts) lack it.
+
+use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use sim_core::condition::{Condition, ConditionKind};
@@ -13,11 +16,12 @@ use sim_core::stats::mean;
 use super::evidence::{Evidence, IncidentRecord, whole_seconds};
 use super::gap_exposure::TOO_SHORT;
 use super::hidden_outages::HiddenOutage;
-use super::incident_endings::{DrawnIncident, Ending};
-use super::pile_up::{CERTAIN, LONGEST_BUSY_PERIOD, MESSAGE_SENSITIVITY, PileUp};
-use super::random_faults::{Coverage, are_late_draws};
+use super::incident_endings::Ending;
+use super::pile_up::{CERTAIN, MESSAGE_SENSITIVITY, PileUp};
+use super::random_faults::{are_late_draws, spared_victims};
+use super::schedule::FEWEST;
 
-/// This many replications show whether the busy periods of a steady system recover.
+/// This many replications show whether random incidents, such as the busy periods of a steady system, recover.
 const BUSY_PERIOD_REPLICATIONS: usize = 16;
 /// A random incident that is open in at most `OUTLIERS_MAX` replications can be bad luck, until there are this many.
 const OUTLIER_REPLICATIONS: usize = 200;
@@ -30,71 +34,65 @@ pub(super) struct AssessedCondition {
     pub(super) margin: f64,
     /// Whether more replications would not make the condition pass.
     pub(super) is_certain: bool,
-    /// Whether more replications can show a failure to be bad luck.
-    pub(super) may_be_unlucky: bool,
+    /// Whether the condition is about a mean of too few replications to end a sample.
+    is_early: bool,
+    /// The index of a replication that has what the condition describes.
+    pub(super) example: Option<usize>,
 }
 
 impl From<Condition> for AssessedCondition {
     fn from(condition: Condition) -> AssessedCondition {
-        AssessedCondition { condition, margin: -1.0, is_certain: true, may_be_unlucky: false }
+        AssessedCondition { condition, margin: -1.0, is_certain: true, is_early: false, example: None }
+    }
+}
+
+impl AssessedCondition {
+    fn seen_in(replication: usize, condition: Condition) -> AssessedCondition {
+        AssessedCondition { example: Some(replication), ..condition.into() }
+    }
+
+    /// Whether the condition fails, whatever further replications show.
+    pub(super) fn is_final_failure(&self) -> bool {
+        self.condition.verdict == Verdict::Fail && self.is_certain && !self.is_early
     }
 }
 
 /// The conditions of a run, worst first.
-pub(super) fn assess(replications: &[&Evidence], faults: &Coverage<'_>) -> Vec<AssessedCondition> {
+pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     if let Some(reason) = replications.iter().find_map(|evidence| evidence.incomplete.clone()) {
         return vec![
             Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, reason, String::new()).into(),
         ];
     }
-    let mut found = Vec::from_iter(abort(replications));
-    found.extend(super::estimates::findings(replications));
-    let mut unlucky = Vec::new();
-    for (condition, draw, count) in incidents(replications) {
-        // The longest of many random incidents has no precedent yet. More replications can show one.
-        let is_outlier = count <= OUTLIERS_MAX && replications.len() < OUTLIER_REPLICATIONS;
-        let is_settled = |draw: DrawnIncident| match draw.fault {
-            Some(_) => faults.has_enough_draws() && replications.len() > 1,
-            None => replications.len() >= BUSY_PERIOD_REPLICATIONS,
-        };
-        if draw.is_some_and(|draw| is_outlier || !is_settled(draw)) {
-            unlucky.push(condition.clone());
-        }
-        found.push(condition);
-    }
-    let is_unsettled =
-        replications.len() < BUSY_PERIOD_REPLICATIONS && replications.iter().all(|evidence| evidence.is_steady);
-    for condition in hidden_outages(replications, &found) {
-        if is_unsettled && condition.verdict == Verdict::Inconclusive && condition.harm == Some(Harm::Requests) {
-            unlucky.push(condition.clone());
-        }
-        found.push(condition);
-    }
 
+    let mut found: Vec<AssessedCondition> = abort(replications).into_iter().collect();
+    found.extend(super::estimates::findings(replications).into_iter().map(AssessedCondition::from));
+    found.extend(incidents(replications));
+    found.extend(hidden_outages(replications, &found));
     let pile_ups = pile_ups(replications, &found);
     found.extend(steady_states(replications));
-    // A fault that has only hit idle victims so far needs more draws, not another target.
-    found.extend(missed(replications).into_iter().filter(|condition| !faults.has_spared(&condition.subject)));
+
+    // A fault that has only hit idle victims so far needs more replications, not another target.
+    let mut spared = spared_victims(replications);
+    let mut missed = missed(replications);
+    missed.retain(|condition| spared.iter().all(|other| other.subject != condition.subject));
+    found.extend(missed.into_iter().map(AssessedCondition::from));
     found.extend(gaps(replications, &found));
-    for condition in faults.conditions() {
-        let hit_nothing = found.iter().any(|known| {
-            known.kind == ConditionKind::NoEffect
-                && known.subject == condition.subject
-                && known.verdict != Verdict::Pass
-        });
-        if !hit_nothing {
-            found.push(condition);
+    for AssessedCondition { condition: known, .. } in &found {
+        if known.kind == ConditionKind::NoEffect && known.verdict != Verdict::Pass {
+            spared.retain(|condition| condition.subject != known.subject);
         }
     }
-
-    let assessed = |condition: Condition| {
-        let may_be_unlucky = unlucky.contains(&condition);
-        AssessedCondition { may_be_unlucky, is_certain: !may_be_unlucky, ..condition.into() }
-    };
-    let mut found = Vec::from_iter(found.into_iter().map(assessed));
+    found.extend(spared.into_iter().map(AssessedCondition::from));
     found.extend(pile_ups);
+
     found.order_by_key(|own| (own.condition.verdict == Verdict::Pass, own.condition.verdict != Verdict::Fail));
     found
+}
+
+/// Whether a condition that `count` of `all` replications have counts. An undecided one needs over a tenth of them.
+fn counts(verdict: Verdict, count: usize, all: usize) -> bool {
+    verdict != Verdict::Inconclusive || 10 * count > all
 }
 
 /// The clause ", in 2 of 5 replications". Empty for a single replication.
@@ -107,8 +105,8 @@ fn unless_allowed(is_allowed: bool, condition: Condition) -> Condition {
     if is_allowed { condition.allowed() } else { condition }
 }
 
-/// The incidents that have not recovered, each with its draw if chance started it, and its number of replications.
-fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident>, usize)> {
+/// The incidents that have not recovered.
+fn incidents(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     let all = || replications.iter().flat_map(|evidence| &evidence.incidents);
     // Busy periods can fill one replication by chance. If they are chronic, they fill most.
     let is_chronic = |incident: &IncidentRecord| incident.ending >= Ending::Chronic;
@@ -121,25 +119,39 @@ fn incidents(replications: &[&Evidence]) -> Vec<(Condition, Option<DrawnIncident
             && !(incident.draw.is_some() && all().any(|other| other.is_precedent_of(incident)))
     };
 
-    // For each kind of harm and subject: the worst incident, and the indices of the replications that have one.
-    let mut open: IndexMap<(Harm, &str), (&IncidentRecord, Vec<usize>)> = IndexMap::new();
+    // For each kind of harm and subject: the open incidents, each with the index of its replication.
+    let mut open: IndexMap<(Harm, &str), Vec<(usize, &IncidentRecord)>> = IndexMap::new();
     for (index, evidence) in replications.iter().enumerate() {
         for incident in evidence.incidents.iter().filter(is_open) {
-            let (worst, indices) = open.entry((incident.harm, &incident.subject)).or_insert((incident, Vec::new()));
-            let rank = |record: &IncidentRecord| (!record.is_allowed, record.ending, record.draw.is_none());
-            if rank(incident) > rank(worst) {
-                *worst = incident;
-            }
-            indices.extend((indices.last() != Some(&index)).then_some(index));
+            open.entry((incident.harm, &incident.subject)).or_default().push((index, incident));
         }
     }
-
-    open.into_values()
-        .map(|(worst, indices)| (incident(worst, indices.len(), replications.len()), worst.draw, indices.len()))
-        .collect()
+    open.into_values().filter_map(|incidents| worst_incident(incidents, replications.len())).collect()
 }
 
-fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Condition {
+/// The condition for the `open` incidents of one subject in `all` replications, if it counts.
+fn worst_incident(mut open: Vec<(usize, &IncidentRecord)>, all: usize) -> Option<AssessedCondition> {
+    let rank = |record: &IncidentRecord| (!record.is_allowed, record.ending, record.draw.is_none());
+    let (example, worst) = *open.iter().rev().max_by_key(|(_, record)| rank(record))?;
+    let mut condition = incident(worst);
+
+    open.retain(|(_, record)| incident(record).verdict == condition.verdict);
+    let count = open.chunk_by(|a, b| a.0 == b.0).count();
+    if !counts(condition.verdict, count, all) {
+        return None;
+    }
+
+    // The longest of many random incidents has no precedent yet. More replications can show one.
+    let is_outlier = count <= OUTLIERS_MAX && all < OUTLIER_REPLICATIONS;
+    let is_certain = worst.draw.is_none() || all >= BUSY_PERIOD_REPLICATIONS && !is_outlier;
+    condition.message += &in_replications(count, all);
+    Some(AssessedCondition {
+        is_certain,
+        ..AssessedCondition::seen_in(example, unless_allowed(worst.is_allowed, condition))
+    })
+}
+
+fn incident(incident: &IncidentRecord) -> Condition {
     let IncidentRecord { harm, subject, from_s, .. } = incident;
     let what = format!("{} of {subject}", harm.label());
     let since = from_s.map_or("the start".to_owned(), |from_s| whole_seconds(from_s).to_string());
@@ -160,22 +172,22 @@ fn incident(incident: &IncidentRecord, count: usize, replications: usize) -> Con
             "lengthen the run by a minute or more".to_owned(),
         ),
     };
-    let message = message + &in_replications(count, replications);
     let mut condition = Condition::new(ConditionKind::Unrecovered, subject, verdict, message, help);
     condition.harm = Some(*harm);
-    unless_allowed(incident.is_allowed, condition)
+    condition
 }
 
 /// The hidden outages of any replication, unless a `known` incident of another replication has reported them.
-fn hidden_outages(replications: &[&Evidence], known: &[Condition]) -> Vec<Condition> {
+fn hidden_outages(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<AssessedCondition> {
     let mut found: IndexMap<_, Vec<(usize, &HiddenOutage)>> = IndexMap::new();
     for (index, evidence) in replications.iter().enumerate() {
         for outage in &evidence.hidden_outages {
             found.entry((outage.harm, &outage.subject)).or_default().push((index, outage));
         }
     }
-    let condition = |all: Vec<(usize, &HiddenOutage)>| {
-        let (_, worst) = all.iter().min_by_key(|(_, own)| own.missing.is_some())?;
+    let condition = |mut all: Vec<(usize, &HiddenOutage)>| {
+        let (example, worst) = *all.iter().min_by_key(|(_, own)| own.missing.is_some())?;
+        all.retain(|(_, outage)| outage.verdict() == worst.verdict());
         let HiddenOutage { harm, subject, message, .. } = worst;
         let allowance = match harm {
             Some(harm) => format!("Harm({:?})", format!("{subject}.{}", harm.id())),
@@ -188,7 +200,8 @@ fn hidden_outages(replications: &[&Evidence], known: &[Condition]) -> Vec<Condit
         };
         // In a steady system, a doubt that few replications raise comes from their random busy periods.
         let is_steady = *harm == Some(Harm::Requests) && replications.iter().all(|evidence| evidence.is_steady);
-        if is_steady && worst.missing.is_some() && 2 * count < replications.len() {
+        let is_busy_period = is_steady && worst.missing.is_some();
+        if is_busy_period && 2 * count < replications.len() || !counts(worst.verdict(), count, replications.len()) {
             return None;
         }
         if all.iter().all(|(_, outage)| outage.needs_time()) && are_late_draws(replications, is_affected) {
@@ -199,24 +212,33 @@ fn hidden_outages(replications: &[&Evidence], known: &[Condition]) -> Vec<Condit
         condition.harm = *harm;
         let condition = unless_allowed(worst.is_allowed, condition);
         let covers = |own: &Condition| own.is_like(&condition) && own.verdict.worse(condition.verdict) == own.verdict;
-        (!known.iter().any(covers)).then_some(condition)
+        let is_known = known.iter().any(|assessed| covers(&assessed.condition));
+        let is_certain = !is_busy_period || replications.len() >= BUSY_PERIOD_REPLICATIONS;
+        (!is_known).then(|| AssessedCondition { is_certain, ..AssessedCondition::seen_in(example, condition) })
     };
     found.into_values().filter_map(condition).collect()
 }
 
 /// The requests and messages that pile up, unless a `known` incident has reported them.
-fn pile_ups(replications: &[&Evidence], known: &[Condition]) -> Vec<AssessedCondition> {
-    let mut found: IndexMap<_, Vec<&PileUp>> = IndexMap::new();
-    for pile_up in replications.iter().flat_map(|evidence| &evidence.pile_ups) {
-        found.entry((pile_up.harm, &pile_up.subject)).or_default().push(pile_up);
+fn pile_ups(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<AssessedCondition> {
+    let mut found: IndexMap<_, (Vec<usize>, Vec<&PileUp>)> = IndexMap::new();
+    for (index, evidence) in replications.iter().enumerate() {
+        for pile_up in &evidence.pile_ups {
+            let (indices, samples) = found.entry((pile_up.harm, &pile_up.subject)).or_default();
+            indices.push(index);
+            samples.push(pile_up);
+        }
     }
+
     found.retain(|(harm, subject), _| {
-        !known.iter().any(|own| own.harm == Some(*harm) && (subject.is_empty() || own.subject == **subject))
+        let mut known = known.iter().map(|assessed| &assessed.condition);
+        !known.any(|own| own.harm == Some(*harm) && (subject.is_empty() || own.subject == **subject))
     });
-    found.values().filter_map(|samples| overload(samples)).collect()
+    found.values().filter_map(|(indices, samples)| overload(indices, samples)).collect()
 }
 
-fn overload(samples: &[&PileUp]) -> Option<AssessedCondition> {
+/// The condition for `samples` of one backlog, which are from the replications with these `indices`.
+fn overload(indices: &[usize], samples: &[&PileUp]) -> Option<AssessedCondition> {
     let excess = mean(samples.iter().map(|own| own.excess));
     let noise = mean(samples.iter().map(|own| own.noise));
     let piles_up = excess > noise && samples.iter().any(|sample| sample.is_plausible);
@@ -239,37 +261,40 @@ fn overload(samples: &[&PileUp]) -> Option<AssessedCondition> {
     };
     let mut condition = Condition::new(ConditionKind::Overload, subject, verdict, message, help);
     condition.harm = Some(*harm);
-    let may_be_unlucky = samples.len() == 1 && excess < LONGEST_BUSY_PERIOD * noise;
     Some(AssessedCondition {
         condition,
         margin: (1.0 - excess / noise).min(-f64::MIN_POSITIVE),
         is_certain,
-        may_be_unlucky,
+        is_early: samples.len() < FEWEST as usize,
+        example: samples.iter().position(|sample| 2.0 * sample.excess >= excess).map(|position| indices[position]),
     })
 }
 
-fn steady_states(replications: &[&Evidence]) -> Vec<Condition> {
+fn steady_states(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     let condition = |(index, first): (usize, &super::evidence::SteadyStateRecord)| {
         let name = &first.name;
-        let violations: Vec<_> = replications.iter().filter_map(|own| own.steady_states.get(index)?.violated).collect();
-        let Some((at, duration)) = violations.first() else {
+        let violations = occurrences(replications, |evidence| evidence.steady_states.get(index)?.violated);
+        let Some((example, (at, duration))) = violations.first() else {
             let message = format!("the steady state {name} held");
-            return Condition::new(ConditionKind::SteadyState, name, Verdict::Pass, message, String::new());
+            return Condition::new(ConditionKind::SteadyState, name, Verdict::Pass, message, String::new()).into();
         };
+
         let message = format!(
             "the steady state {name} was violated for {}, first at {at}{}",
             whole_seconds(duration.as_secs_f64().ceil()),
             in_replications(violations.len(), replications.len())
         );
         let help = format!("if that is intended, add `allow: [SteadyState({name:?})]`");
-        unless_allowed(first.is_allowed, Condition::new(ConditionKind::SteadyState, name, Verdict::Fail, message, help))
+        let condition = Condition::new(ConditionKind::SteadyState, name, Verdict::Fail, message, help);
+        AssessedCondition::seen_in(*example, unless_allowed(first.is_allowed, condition))
     };
     replications[0].steady_states.iter().enumerate().map(condition).collect()
 }
 
-fn abort(replications: &[&Evidence]) -> Option<Condition> {
-    let aborts: Vec<_> = replications.iter().filter_map(|evidence| evidence.abort.as_ref()).collect();
-    let first = aborts.first()?;
+fn abort(replications: &[&Evidence]) -> Option<AssessedCondition> {
+    let aborts = occurrences(replications, |evidence| evidence.abort.as_ref());
+    let (example, first) = aborts.first()?;
+
     let message = format!(
         "the guard aborted the experiment at {}, because the steady state {} was violated{}",
         first.at,
@@ -278,7 +303,12 @@ fn abort(replications: &[&Evidence]) -> Option<Condition> {
     );
     let help = "if that is intended, add `allow: [Abort]`".to_owned();
     let condition = Condition::new(ConditionKind::Abort, &first.steady_state, Verdict::Fail, message, help);
-    Some(unless_allowed(first.is_allowed, condition))
+    Some(AssessedCondition::seen_in(*example, unless_allowed(first.is_allowed, condition)))
+}
+
+/// What `select` finds in each replication, with the index of that replication.
+fn occurrences<'a, T>(replications: &[&'a Evidence], select: impl Fn(&'a Evidence) -> Option<T>) -> Vec<(usize, T)> {
+    replications.iter().enumerate().filter_map(|(index, evidence)| Some((index, select(evidence)?))).collect()
 }
 
 /// The faults and operator actions that had no effect in any replication.
@@ -297,22 +327,33 @@ fn missed(replications: &[&Evidence]) -> Vec<Condition> {
     conditions.collect()
 }
 
-/// The gaps that any replication exposed. A fault that is `known` to have hit nothing is not listed again.
-fn gaps(replications: &[&Evidence], known: &[Condition]) -> Vec<Condition> {
-    let untested_stages = super::script_stages::gaps(replications);
+/// The gaps that the replications exposed. A fault that is `known` to have hit nothing is not listed again.
+fn gaps(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<AssessedCondition> {
+    // For each gap: its first record, and the indices of the replications that have it.
     let mut found = IndexMap::new();
-    for gap in replications.iter().flat_map(|evidence| &evidence.gaps).chain(&untested_stages) {
-        found.entry((gap.kind, &gap.subject)).or_insert(gap);
+    for (index, evidence) in replications.iter().enumerate() {
+        for gap in &evidence.gaps {
+            found.entry((gap.kind, &gap.subject)).or_insert((gap, BTreeSet::new())).1.insert(index);
+        }
     }
+    found.retain(|_, (_, indices)| counts(Verdict::Inconclusive, indices.len(), replications.len()));
     if are_late_draws(replications, |evidence| evidence.gaps.iter().any(|gap| gap.subject == TOO_SHORT)) {
-        found.retain(|_, gap| gap.subject != TOO_SHORT);
+        found.retain(|_, (gap, _)| gap.subject != TOO_SHORT);
     }
-    known.iter().for_each(|condition| _ = found.shift_remove(&(condition.kind, &condition.subject)));
-    let conditions = found.into_values().map(|gap| {
-        let (message, help) = (gap.message.clone(), gap.help.clone());
-        let mut condition = Condition::new(gap.kind, &gap.subject, Verdict::Inconclusive, message, help);
+
+    let untested_stages = super::script_stages::gaps(replications);
+    for gap in &untested_stages {
+        found.entry((gap.kind, &gap.subject)).or_insert((gap, BTreeSet::new()));
+    }
+    for AssessedCondition { condition, .. } in known {
+        found.shift_remove(&(condition.kind, &condition.subject));
+    }
+
+    let conditions = found.into_values().map(|(gap, indices)| {
+        let mut condition =
+            Condition::new(gap.kind, &gap.subject, Verdict::Inconclusive, gap.message.clone(), gap.help.clone());
         condition.service.clone_from(&gap.service);
-        unless_allowed(gap.is_allowed, condition)
+        AssessedCondition { example: indices.first().copied(), ..unless_allowed(gap.is_allowed, condition).into() }
     });
     conditions.collect()
 }

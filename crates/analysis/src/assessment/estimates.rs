@@ -150,8 +150,8 @@ pub(super) fn check(index: usize, samples: &[&CheckSample]) -> AssessedCheck {
         // The estimator has already sampled for as long as the check was open.
         is_certain: true,
         expects_harm: rule.expects_harm,
-        is_single_value: false,
-        may_be_unlucky: false,
-        growth: None,
+        misses: 0,
+        example: None,
+        is_final_failure: false,
     }
 }

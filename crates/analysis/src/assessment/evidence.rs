@@ -21,7 +21,6 @@ use super::gap_exposure::{self, ExposedGap};
 use super::hidden_outages::{self, HiddenOutage};
 use super::incident_endings::{DrawnIncident, Ending, Endings};
 use super::pile_up::PileUp;
-use super::random_events;
 use super::random_faults::{self, FaultDraws};
 use super::script_stages::{self, StageRecord};
 use super::unknown_ranges::{HEADLINE, RangeEvidence};
@@ -51,6 +50,8 @@ pub struct Evidence {
     /// A hash of what the scenario demands of the system: its traffic, faults and checks. Two configurations are
     /// alternatives only if it is the same.
     pub demands: u64,
+    /// The work of the replication and of its runs across the unknowns, in steps that cost about as much as an event.
+    pub work: u64,
     /// How the strategies behaved. Only a study records it, and it does not affect the verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<Behaviour>,
@@ -58,8 +59,6 @@ pub struct Evidence {
     /// Whether nothing disturbs the system, so that its only incidents are random busy periods.
     pub(super) is_steady: bool,
     pub(super) random_faults: Vec<FaultDraws>,
-    /// The replications that show enough of the [other random events](random_events).
-    pub(super) replications_needed: u64,
     /// Each store that violated a consistency guarantee, with a description of the violation.
     pub(super) violations: Vec<(String, String)>,
     pub(super) steady_states: Vec<SteadyStateRecord>,
@@ -133,7 +132,7 @@ impl Evidence {
         Evidence { incomplete: Some(reason), ..Evidence::default() }
     }
 
-    /// Collects the evidence of `replication`, whose metrics are `values`.
+    /// Collects what the verdict needs of `replication`, whose metrics are `values`.
     pub(crate) fn new(
         layout: &Layout<'_>,
         inputs: &Inputs,
@@ -156,8 +155,6 @@ impl Evidence {
             draw: endings.draw(incident),
             is_nameable: incident.kind != "run",
         };
-        let worst = metrics::explain(layout, replication, incidents.iter().take(1).cloned().collect());
-        let chain = worst.into_iter().flat_map(|incident| incident.why.chain.into_iter().rev());
         let mut hidden_outages = hidden_outages::detect(layout, replication, values, &checks);
         for outage in &mut hidden_outages {
             outage.is_allowed = match outage.harm {
@@ -171,13 +168,13 @@ impl Evidence {
             incomplete: None,
             is_invalid: false,
             incidents: incidents.iter().map(record).collect(),
-            causes: chain.map(|cause| (cause.at, cause.claim)).collect(),
-            cpu_peaks: cpu_peaks(layout, replication),
+            causes: Vec::new(),
+            cpu_peaks: Vec::new(),
             demands: demands_hash(layout.scenario),
             checks,
             is_steady: endings.is_steady() && incidents.iter().all(|incident| incident.harm() == Harm::Requests),
             random_faults: random_faults::measure(layout, replication),
-            replications_needed: random_events::replications_needed(layout, inputs, replication, values),
+            work: replication.work,
             behaviour: None,
             headline: HEADLINE.map(|name| {
                 let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);
@@ -194,6 +191,16 @@ impl Evidence {
             findings: None,
             ranges: None,
         }
+    }
+
+    /// Adds the root cause and the CPU peaks, which studies and planning read from a stored replication.
+    pub(crate) fn add_diagnosis(&mut self, layout: &Layout<'_>, replication: &Replication) {
+        let worst = metrics::detect_incidents(layout, replication).iter().take(1).cloned().collect();
+        let explained = metrics::explain(layout, replication, worst);
+        let chain = explained.into_iter().flat_map(|incident| incident.why.chain.into_iter().rev());
+
+        self.causes = chain.map(|cause| (cause.at, cause.claim)).collect();
+        self.cpu_peaks = cpu_peaks(layout, replication);
     }
 }
 

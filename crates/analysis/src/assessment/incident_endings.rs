@@ -15,6 +15,7 @@ use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Scenario, Workload};
 use models::spec::Component;
 use models::traffic::Profile;
+use models::world::Gauge;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::harm::Harm;
@@ -22,7 +23,6 @@ use sim_core::results::DegradedPeriod;
 use sim_core::stats::mean;
 
 use super::pile_up::{has_constant_load, has_constant_rate};
-use super::random_events::has_standing_queue;
 use super::{IncidentRecord, unfinished_releases};
 use crate::metrics::{LEVEL, Replication, utilisation};
 
@@ -43,6 +43,8 @@ const QUIET_STEPS: f64 = 3.0;
 const SATURATED: f64 = 95.0;
 /// An open incident can be this many times as long as its precedent, because two of them can overlap.
 const OVERLAPPING_DRAWS: f64 = 2.0;
+/// A service has a standing queue if this many requests wait per replica in a quarter of the sampling intervals.
+const STANDING_QUEUE: f64 = 0.5;
 
 /// The seconds that the system gets to recover in this replication.
 pub(super) fn grace_s(replication: &Replication) -> f64 {
@@ -54,6 +56,15 @@ fn ends_saturated(scenario: &Scenario, measure: &Measure) -> bool {
     let series = utilisation(scenario, measure);
     let mut columns = series.groups.iter().flat_map(|group| &group.values);
     columns.any(|percents| mean(percents[3 * percents.len() / 4..].iter().copied()) >= SATURATED)
+}
+
+/// Whether a service is so busy that it has long busy periods.
+fn has_standing_queue(replication: &Replication) -> bool {
+    replication.measure.services.iter().any(|meter| {
+        let waiting = &meter.gauges[Gauge::Waiting as usize].steps;
+        let limit = STANDING_QUEUE * meter.gauges[Gauge::Running as usize].mean();
+        4 * waiting.iter().filter(|(_, requests)| *requests > limit).count() > waiting.len()
+    })
 }
 
 /// How an incident ended.

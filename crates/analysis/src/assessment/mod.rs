@@ -4,8 +4,8 @@
 //! replication ──▶ evidence (stored) ──▶ assess: checks, conditions ──▶ Assessment
 //! ```
 //!
-//! A pass needs evidence: the scenario has a check, all checks pass, the faults acted and had enough draws, nothing was
-//! aborted, no incident is unrecovered, the run exposed no gap of the model, and no unknown changes any of that.
+//! A pass needs evidence: the scenario has a check, all checks pass, the faults acted on each kind of victim, nothing
+//! was aborted, no incident is unrecovered, the run exposed no gap of the model, and no unknown changes any of that.
 //! docs/reference/verdict-rules.md explains each condition.
 
 mod check_estimates;
@@ -22,13 +22,11 @@ mod incident_endings;
 mod late_faults;
 mod pile_up;
 mod quota_admission;
-mod random_events;
 mod random_faults;
 pub mod range_search;
-mod replication_count;
 mod restart_loops;
+mod schedule;
 mod script_stages;
-mod slow_tails;
 mod unfinished_releases;
 mod unknown_ranges;
 
@@ -39,11 +37,11 @@ use sim_core::condition::{self, Condition};
 use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
-use self::check_estimates::Chance;
 pub(crate) use self::demands::demands_hash;
 pub(crate) use self::estimates::Estimated;
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
+pub use self::schedule::Schedule;
 pub use self::unknown_ranges::End;
 pub(crate) use self::unknown_ranges::{at_worst, metric_ranges};
 
@@ -59,8 +57,18 @@ pub struct Assessment {
     objections: Vec<(f64, bool)>,
     #[serde(skip)]
     incident: Option<(IncidentRecord, Vec<String>)>,
+    /// The index of a replication that shows the first condition which does not pass, with that condition's verdict.
     #[serde(skip)]
-    luck: replication_count::Luck,
+    example: Option<(Verdict, u32)>,
+    /// Whether a check or a condition fails, whatever further replications show.
+    #[serde(skip)]
+    has_final_failure: bool,
+    /// Whether the replications are estimates over a period, which sample by themselves.
+    #[serde(skip)]
+    is_estimate: bool,
+    /// The [work](Evidence::work) of all replications.
+    #[serde(skip)]
+    work: u64,
 }
 
 /// Identifies a check within one scenario.
@@ -98,15 +106,15 @@ pub struct AssessedCheck {
     /// Whether the check verifies that a failure is reproduced, so that a better system fails it.
     #[serde(skip)]
     pub expects_harm: bool,
-    /// Whether the value is a single observation without a margin of error, such as a count in one replication.
+    /// The number of replications whose own value misses the limit.
     #[serde(skip)]
-    is_single_value: bool,
-    /// Whether the check fails, but more replications can show that to be bad luck.
+    pub misses: u32,
+    /// The index of one of those replications.
     #[serde(skip)]
-    may_be_unlucky: bool,
-    /// The factor by which the replications must grow to decide the check, if that is known.
+    example: Option<u32>,
+    /// Whether the check fails, whatever further replications show.
     #[serde(skip)]
-    growth: Option<f64>,
+    is_final_failure: bool,
 }
 
 impl AssessedCheck {
@@ -134,20 +142,30 @@ pub fn assess(replications: &[&Evidence]) -> Assessment {
 
 /// Assesses replications with the values that their scenario has, whatever its unknowns.
 fn assess_estimates(replications: &[&Evidence]) -> Assessment {
-    let chance = Chance::of(replications);
-    let checks = checks::assess(replications, &chance);
-    let found = conditions::assess(replications, &chance.faults);
-    let luck = replication_count::Luck::new(&chance.faults, &checks, &found);
+    let checks = checks::assess(replications);
+    let found = conditions::assess(replications);
 
-    let is_objection =
-        |condition: &Condition| condition.verdict != Verdict::Pass && !condition.kind.concerns_scenario();
-    let objections = found.iter().filter(|own| is_objection(&own.condition)).map(|own| (own.margin, own.is_certain));
-    let objections = objections.collect();
-    let conditions: Vec<Condition> = found.into_iter().map(|own| own.condition).collect();
-    let results: Vec<Check> = checks.iter().map(|own| own.check.clone()).collect();
-    let verdict = condition::verdict(&results, &conditions);
-    let incident = typical_incident(replications);
-    Assessment { verdict, replications: replications.len() as u32, checks, conditions, objections, incident, luck }
+    let unmet = || found.iter().filter(|assessed| assessed.condition.verdict != Verdict::Pass);
+    let objections = unmet().filter(|assessed| !assessed.condition.kind.concerns_scenario());
+    let objections = objections.map(|assessed| (assessed.margin, assessed.is_certain)).collect();
+    let example = unmet().find_map(|assessed| Some((assessed.condition.verdict, assessed.example? as u32)));
+    let has_final_failure =
+        checks.iter().any(|check| check.is_final_failure) || found.iter().any(|assessed| assessed.is_final_failure());
+
+    let conditions: Vec<Condition> = found.into_iter().map(|assessed| assessed.condition).collect();
+    let results: Vec<Check> = checks.iter().map(|assessed| assessed.check.clone()).collect();
+    Assessment {
+        verdict: condition::verdict(&results, &conditions),
+        replications: replications.len() as u32,
+        checks,
+        conditions,
+        objections,
+        incident: typical_incident(replications),
+        example,
+        has_final_failure,
+        is_estimate: replications[0].findings.is_some(),
+        work: replications.iter().map(|evidence| evidence.work).sum(),
+    }
 }
 
 /// Of the worst incident of each replication, the one of median size. No incident counts as the smallest.
@@ -188,6 +206,21 @@ impl Assessment {
     /// The number of replications that were assessed.
     pub fn replications(&self) -> u32 {
         self.replications
+    }
+
+    /// What a pass claims, such as "200 replications: harm in 1 run of 40 would have shown". An estimate over a period
+    /// has no such bound.
+    pub fn claim(&self) -> Option<String> {
+        (self.verdict == Verdict::Pass && !self.is_estimate).then(|| sim_core::sample::claim(self.replications))
+    }
+
+    /// The index of a replication that shows why the verdict is not a pass, if any does. Failures come first.
+    pub fn example(&self) -> Option<u32> {
+        [Verdict::Fail, Verdict::Inconclusive].into_iter().find_map(|verdict| {
+            let mut checks = self.checks.iter().filter(|assessed| assessed.check.verdict == verdict);
+            let of_condition = self.example.filter(|(found, _)| *found == verdict).map(|(_, index)| index);
+            checks.find_map(|assessed| assessed.example).or(of_condition)
+        })
     }
 
     /// The violated guarantees of stores, followed by the scenario's `expect` entries.
@@ -241,10 +274,10 @@ impl Assessment {
         condition::has_criteria(&self.check_results(), &self.conditions)
     }
 
-    /// Whether more replications would not change [`is_acceptable`](Assessment::is_acceptable).
+    /// Whether the replications so far leave no doubt about [`is_acceptable`](Assessment::is_acceptable). That is enough
+    /// to steer a search, but only a complete [`Schedule`] shows rare harm.
     pub fn is_certain(&self) -> bool {
         match self.is_acceptable() {
-            _ if self.rests_on_few_draws() => false,
             true => self.checks.iter().all(|own| own.is_certain),
             false => {
                 self.objections.iter().any(|(_, is_certain)| *is_certain)

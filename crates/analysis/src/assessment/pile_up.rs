@@ -33,8 +33,6 @@ const NOISE_DIVISOR: f64 = 2.0;
 pub(super) const MESSAGE_SENSITIVITY: f64 = 2.0;
 /// An overload is certain if the extra requests exceed this multiple of the number that chance explains.
 pub(super) const CERTAIN: f64 = 2.0;
-/// A single replication of a stable queue can still end with up to this multiple.
-pub(super) const LONGEST_BUSY_PERIOD: f64 = 6.0;
 
 /// The work that waits at the end of a replication under constant load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,6 +5,8 @@
 //! result is the same, no unknown matters. Otherwise the first replication tries the unknowns one at a time, and
 //! bisects the range of the first that changes the result.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::{Scenario, Unknown, UnknownRange};
 use gameday_spec::unknown_values::assume;
@@ -73,6 +75,10 @@ impl Evidence {
         if !estimate.has_criteria() {
             return Some(self);
         }
+        let work = AtomicU64::new(worst.map_or(0, |evidence| evidence.work));
+        let simulate = &|scenario: &Scenario, inputs: &Inputs| {
+            simulate(scenario, inputs).inspect(|evidence| _ = work.fetch_add(evidence.work, Ordering::Relaxed))
+        };
         let explorer = Explorer { scenario, inputs, unknowns, simulate };
         // A user may have mistaken which end of a setting is worse.
         let has_setting = explorer.unknowns.iter().any(|(_, own)| matches!(own.range, UnknownRange::Setting { .. }));
@@ -102,6 +108,7 @@ impl Evidence {
         {
             (ranges.condition, ranges.is_specific) = (condition, true);
         }
+        self.work += work.load(Ordering::Relaxed);
         self.ranges = Some(Box::new(ranges));
         Some(self)
     }
@@ -242,6 +249,7 @@ pub(super) fn widen(assessment: &mut Assessment, replications: &[&Evidence]) {
     }
     assessment.conditions.insert(0, ranges.condition.clone());
     assessment.verdict = Verdict::Inconclusive;
+    assessment.has_final_failure = false;
 }
 
 /// The lowest and the highest value of each headline metric in any run, if the scenario has unknowns.

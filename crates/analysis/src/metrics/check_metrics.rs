@@ -96,6 +96,7 @@ fn empty_replication(layout: &Layout<'_>) -> Replication {
         unplaced: Vec::new(),
         alerts: None,
         telemetry: Default::default(),
+        work: 0,
         incidents: Default::default(),
     }
 }

@@ -246,7 +246,7 @@ impl Sampler<'_> {
 
         let tallies = tallies(&self.replication.measure, subject, rule.during);
         rule.statistic = Some(Statistic::Percentile(good / 100.0));
-        sample.latency = Some(tallies.iter().map(|tally| latency::Batch::of(tally, false).pack()).collect());
+        sample.latency = Some(tallies.iter().map(|tally| PackedBatch::of(tally, false)).collect());
         sample.queue_limit_ms = Some(1e3 * limit.as_secs_f64());
         sample
     }
@@ -266,7 +266,7 @@ impl Sampler<'_> {
                 .or_else(|| self.other_trials(&found.metric)),
             observation: observe(found, values),
             batches: found.sections.iter().map(|value| value.is_finite().then_some(*value)).collect(),
-            latency: batches.map(|batches| batches.iter().map(latency::Batch::pack).collect()),
+            latency: batches,
             left_out: self.left_out(&rule, &found.metric),
             alerts: AlertSample::new(self.layout, self.replication, &found.metric, (rule.above, rule.below)),
             estimated: None,

@@ -12,6 +12,7 @@ mod check_metrics;
 pub(crate) mod check_samples;
 mod check_validation;
 mod cluster;
+pub(crate) mod combined;
 mod component_readings;
 pub(crate) mod confidence_intervals;
 mod connections;
@@ -44,23 +45,19 @@ pub use chaos::journal;
 pub use check_metrics::{catalogue, known};
 pub use check_validation::expectations;
 pub use confidence_intervals::over_replications;
-use confidence_intervals::share::Share;
-use confidence_intervals::{Estimate, latency};
 use gameday_engine::alerting::Alerting;
-use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetrics, Tally};
 use gameday_engine::telemetry::TelemetryStats;
 use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Scenario, Service};
+use gameday_spec::schema::{Scenario, Service};
 pub use incidents::detect_incidents;
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
 use models::schedule::Unfit;
 pub use names::{Catalogue, NameError};
-pub(crate) use replication_spread::series as spread;
 pub use root_cause::explain;
-use sim_core::metric_value::{Attention, Metric, MetricValue};
-use sim_core::results::{Distribution, Group, Series, Table};
+use sim_core::metric_value::MetricValue;
+use sim_core::results::{Group, Series, Table};
 use sim_core::stats::{Histogram, mean};
 use sim_core::{SimDuration, Time, metric};
 
@@ -108,50 +105,10 @@ pub struct Replication {
     pub alerts: Option<Alerting>,
     /// The numbers of traces and log lines that were produced and retained.
     pub telemetry: TelemetryStats,
+    /// What the replication cost to simulate and to measure, in steps of [work](sim_core::work).
+    pub work: u64,
     /// The cached result of [`detect_incidents()`]. The other fields must not change once it is set.
     pub incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
-}
-
-/// The metrics of a run, each estimated from the replications in which it is defined.
-pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec<MetricValue> {
-    let each: Vec<Vec<MetricValue>> = replications.iter().map(|replication| metrics(layout, replication)).collect();
-    let Some(first) = each.first() else { return Vec::new() };
-    let over_all = |(index, metric): (usize, &MetricValue)| {
-        let values: Vec<f64> = each.iter().map(|list| list[index].value).filter(|value| !value.is_nan()).collect();
-        let is_rare = metric.metric.attention == Attention::Rare;
-        if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
-            return None;
-        }
-        let plain = confidence_intervals::from_values(&values, &metric.sections, each.len(), &metric.metric.unit)?;
-        let rows = replications.iter().map(|own| latency::batches(layout, own, During::Whole, &metric.metric));
-        let estimate = match rows.collect::<Option<Vec<_>>>() {
-            Some(rows) => latency::Statistic::of(&metric.metric).and_then(|of| of.estimate(rows)).unwrap_or(plain),
-            None if aggregation::is_maximum(&metric.metric) => {
-                Estimate::alone(values.iter().copied().fold(f64::NAN, f64::max))
-            }
-            None => match requests_behind(layout, replications, &metric.metric) {
-                Some(requests) => Share::new(plain.value, requests).with_bursts_in(&values).widen(plain),
-                None => plain,
-            },
-        };
-        let (low, high) = estimate.interval().unzip();
-        Some(MetricValue { metric: metric.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
-    };
-    first.iter().enumerate().filter_map(over_all).collect()
-}
-
-/// The number of requests or journeys that `metric` is a percentage of, if it is one.
-fn requests_behind(layout: &Layout<'_>, replications: &[Replication], metric: &Metric) -> Option<u64> {
-    if !aggregation::is_share_of_requests(metric) {
-        return replications
-            .iter()
-            .map(|replication| journeys::journeys_behind(layout.scenario, &replication.measure, metric))
-            .sum();
-    }
-
-    let subject = Subject::find(layout.scenario, &metric.kind, &metric.subject)?;
-    let batches = replications.iter().flat_map(|replication| &subject.meter(&replication.measure).sections);
-    Some(batches.map(check_samples::demand).sum())
 }
 
 /// The total number of queued and running requests over all services, in each sampling interval.
@@ -456,20 +413,4 @@ fn latencies(name: &str, kind: &str, streams: &Streams<'_>) -> Series {
     stepped(name, kind, columns, streams, |_, step| {
         step.quantiles.map_or([f64::NAN; 3], |quantiles| quantiles.map(|nanos| nanos as f64 / 1e6))
     })
-}
-
-/// The latency distribution of each workload and service, pooled over all replications.
-pub(crate) fn distributions(scenario: &Scenario, replications: &[Replication]) -> Vec<Distribution> {
-    let pooled = |kind: &str, subject: &String, select: &dyn Fn(&Measure) -> Tally| {
-        let mut histogram = Histogram::default();
-        replications.iter().for_each(|replication| histogram.merge(&select(&replication.measure).latency));
-        Distribution { kind: kind.to_owned(), subject: subject.clone(), name: "latency".to_owned(), histogram }
-    };
-    let workloads = scenario.workloads.keys().enumerate();
-    let workloads =
-        workloads.map(|(index, name)| pooled("workload", name, &|measure| measure.workloads[index].total()));
-    let services = scenario.services.keys().enumerate();
-    let services =
-        services.map(|(index, name)| pooled("service", name, &|measure| measure.services[index].calls.total()));
-    workloads.chain(services).collect()
 }

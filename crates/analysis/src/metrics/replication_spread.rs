@@ -1,6 +1,5 @@
 //! The spread between replications over time: the median and the central 50% and 95% ranges at each sampling interval.
 
-use gameday_engine::measure::StepMetrics;
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Group, Series};
@@ -14,25 +13,39 @@ const REPLICATIONS_MIN: usize = 5;
 /// The quantiles across replications, with their column names.
 const LINES: [(f64, &str); 5] = [(0.025, "p2.5"), (0.25, "p25"), (0.5, "p50"), (0.75, "p75"), (0.975, "p97.5")];
 
+/// For each sampling interval of one replication: its end in seconds, the failures per second and the p99 latency.
+pub(super) struct Course(Vec<(f64, [f64; 2])>);
+
+impl Course {
+    pub(super) fn of(replication: &Replication) -> Course {
+        let steps = replication.measure.run.steps.iter().map(|step| {
+            let failed = step.failed as f64 / step.length.as_secs_f64();
+            let p99_ms = step.quantiles.map_or(f64::NAN, |[_, _, p99]| p99 as f64 / 1e6);
+            (step.end.as_secs_f64(), [failed, p99_ms])
+        });
+        Course(steps.collect())
+    }
+}
+
 /// The quantiles across replications of the run's failures per second and p99 latency, at each sampling interval.
-pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
-    if replications.len() < REPLICATIONS_MIN {
+pub(super) fn series(courses: &[&Course]) -> Option<Series> {
+    if courses.len() < REPLICATIONS_MIN {
         return None;
     }
-    let steps: Vec<&[StepMetrics]> =
-        replications.iter().map(|replication| replication.measure.run.steps.as_slice()).collect();
-    let length = steps.iter().map(|steps| steps.len()).min()?;
-    let failed = |step: &StepMetrics| step.failed as f64 / step.length.as_secs_f64();
-    let slow = |step: &StepMetrics| step.quantiles.map_or(f64::NAN, |[_, _, p99]| p99 as f64 / 1e6);
-    let mut values = Vec::new();
-    for select in [&failed as &dyn Fn(&StepMetrics) -> f64, &slow] {
-        let mut at_each = (0..length).map(|at| steps.iter().map(|steps| select(&steps[at])).collect::<Vec<f64>>());
-        let sorted: Vec<Vec<f64>> = at_each.by_ref().map(sorted).collect();
-        values
-            .extend(LINES.map(|(share, _)| sorted.iter().map(|values| quantile(values, share)).collect::<Vec<f64>>()));
+
+    let length = courses.iter().map(|course| course.0.len()).min()?;
+    let mut values = vec![Vec::new(); 2 * LINES.len()];
+    for step in 0..length {
+        for (quantity, columns) in values.chunks_mut(LINES.len()).enumerate() {
+            let sorted = sorted(courses.iter().map(|course| course.0[step].1[quantity]).collect());
+            for (column, (share, _)) in columns.iter_mut().zip(LINES) {
+                column.push(quantile(&sorted, share));
+            }
+        }
     }
+
     let columns = |name: &str, unit: &'static str| LINES.map(|(_, line)| (format!("{name}.{line}"), unit));
-    let t_s = steps[0][..length].iter().map(|step| step.end.as_secs_f64()).collect();
+    let t_s = courses[0].0[..length].iter().map(|(end_s, _)| *end_s).collect();
     let columns = [columns("failed", "1/s"), columns(metric::LATENCY_P99, "ms")].concat();
     Some(Series::new("spread", "run", &columns, vec![Group { subject: String::new(), t_s, values }]))
 }

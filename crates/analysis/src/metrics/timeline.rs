@@ -33,14 +33,6 @@ pub(crate) fn from_replication(replication: &Replication) -> Vec<Step> {
     replication.measure.run.steps.iter().map(step).collect()
 }
 
-/// The timelines of the first few replications, numbered from 1. `None` for a single replication.
-pub(crate) fn replications(all: &[Replication]) -> Option<Series> {
-    series(
-        "replication",
-        all.iter().zip(1..).map(|(replication, number): (_, u32)| (number.to_string(), from_replication(replication))),
-    )
-}
-
 /// Combines the first few `timelines` into a series named after `kind`. `None` if there are fewer than two.
 pub fn series(kind: &str, timelines: impl Iterator<Item = (String, Vec<Step>)>) -> Option<Series> {
     let group = |(subject, steps): (String, Vec<Step>)| {

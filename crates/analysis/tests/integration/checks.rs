@@ -188,6 +188,5 @@ fn a_check_beyond_its_threshold_fails_if_the_run_had_a_fault_or_incident() {
         let checks =
             gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
         assert_eq!(checks[0].verdict, Verdict::Fail, "{set:?}: {checks:?}");
-        assert!(checks[0].reason.contains("a fault or an incident"), "{set:?}: {checks:?}");
     }
 }

@@ -131,16 +131,6 @@ fn a_metric_fires_once_for_each_crossing() {
 }
 
 #[test]
-fn one_lucky_draw_of_a_script_is_no_pass() {
-    let slo = [r#"expect=[(slo: "users", good: "90%", within: "2s")]"#];
-    for (code, verdict) in [("1.1", Verdict::Pass), ("if random() < 0.05 { 99 } else { 1.1 }", Verdict::Inconclusive)] {
-        let scripted =
-            script(&format!("if first {{ strength({code}); }} lift(); if now > 9 && now < 70 {{ inject(); }}"));
-        assert_eq!(run(&[&fault("Slow(99.0)", WEB, &scripted)], &slo).verdict(), verdict, "{code}");
-    }
-}
-
-#[test]
 fn a_fault_that_a_script_makes_void_is_no_pass() {
     let slo = [r#"expect=[(slo: "users", good: "90%", within: "2s")]"#];
     for code in ["inject(); lift();", "strength(1); inject();"] {

@@ -66,8 +66,6 @@ pub struct ChaosMeter {
     /// The faults whose nemesis has drawn random numbers, and the strengths that any has set. Set when the run ends.
     pub randomly_scripted: Vec<FaultId>,
     pub strengths: BTreeMap<FaultId, Vec<(Time, f64)>>,
-    /// [`World::has_nemesis_read_state`], when the run has ended.
-    pub has_nemesis_read_state: bool,
     /// [`World::stages`], when the run has ended.
     pub stages: Vec<(FaultId, models::nemesis::Stage)>,
     links: Links,
@@ -324,7 +322,6 @@ impl ChaosMeter {
     pub(super) fn finish(&mut self, world: &World) {
         self.draws.clone_from(world.draws());
         self.randomly_scripted = world.randomly_scripted_faults();
-        self.has_nemesis_read_state = world.has_nemesis_read_state();
         self.stages = world.stages();
         self.strengths.clone_from(world.strengths());
         for (record, (injection, victims)) in self.injections.iter_mut().zip(world.victims()) {

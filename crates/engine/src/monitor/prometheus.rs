@@ -72,6 +72,8 @@ impl Prometheus {
 
     /// Queues the samples of a scrape. Rules see them after the ingestion delay.
     pub(super) fn ingest(&mut self, now: Time, samples: Samples) {
+        // The rules may be evaluated on another thread, so their work is counted with their input.
+        sim_core::work::count(samples.len() as u64);
         if let Some(recording) = &mut self.recording {
             for Sample { group, values, .. } in samples.iter() {
                 recording.resize(recording.len().max(group + 1), Vec::new());

@@ -37,6 +37,7 @@ impl Session {
             unplaced: Vec::new(),
             alerts: None,
             telemetry: Default::default(),
+            work: 0,
             incidents: Default::default(),
         };
         let incidents =

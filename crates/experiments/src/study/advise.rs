@@ -28,6 +28,7 @@ mod suspect_services;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::assessment::Schedule;
 use gameday_analysis::report::{Report, report};
 use gameday_analysis::run::Run;
 use gameday_spec::Loaded;
@@ -87,23 +88,26 @@ impl Request {
         runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
         // If the baseline has had no incident yet, run all of the scenario's replications, even over budget, so that
         // rare harm is not missed.
-        let is_uneven = first.assessment.rests_on_few_draws();
         let mut extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
         if extra > 0 && !runner.extend(&[0], own)? {
             return Ok(None);
         }
-        // The same holds for a random fault that has spared its worst victim so far.
-        while criteria.first_incident(&runner).is_none() && !runner.is_stopped() {
-            let assessment = runner.assess(0, usize::MAX);
-            let more = assessment.next_replications(Some(ranking::DECIDING_MAX));
-            let Some(more) = more.filter(|_| assessment.rests_on_few_draws()) else { break };
+        // That there is nothing to fix is an answer too, so it needs the sample of a run.
+        let mut baseline = runner.assess(0, usize::MAX);
+        while criteria.first_incident(&runner).is_none()
+            && baseline.is_acceptable()
+            && let Some(more) = Schedule::of_run(None).next(&baseline)
+        {
             extra += runner.missing(&[0], more);
             if !runner.extend(&[0], more)? {
                 return Ok(None);
             }
+            baseline = runner.assess(0, usize::MAX);
         }
-        let needed = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
-        if is_uneven {
+        // A candidate can only be judged on replications that include the harm.
+        let of_check = baseline.example().map_or(own, |replication| own.max(replication + 1));
+        let needed = criteria.first_incident(&runner).map_or(of_check, |replication| replication + 1);
+        if needed > own {
             each = each.max(needed);
         }
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };

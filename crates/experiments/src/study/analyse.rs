@@ -59,10 +59,10 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let assessed = plan.groups.iter().flatten().filter_map(|point| Some((*point, assessment(&samples[*point])?)));
     let assessed: BTreeMap<usize, Assessment> = assessed.collect();
     // Pairs that have all spared the victim that matters agree with each other, whatever the true difference.
-    let lacks_draws = |point: usize| assessed.get(&point).is_some_and(Assessment::may_miss_harm);
+    let has_spared = |point: usize| assessed.get(&point).is_some_and(Assessment::has_spared_a_victim);
     for comparison in &mut comparisons {
         if comparison.verdict == Verdict::NoDifference
-            && (lacks_draws(comparison.baseline) || lacks_draws(comparison.other))
+            && (has_spared(comparison.baseline) || has_spared(comparison.other))
         {
             comparison.verdict = Verdict::Inconclusive;
         }

@@ -154,10 +154,7 @@ impl Work<'_> {
                     interval.half_width() <= precision.ci_width.fraction() * interval.value.abs()
                 })
         };
-        let is_decided = || {
-            assessment(samples)
-                .is_none_or(|assessment| !assessment.needs_replications() && !assessment.needs_confirmation())
-        };
+        let is_decided = || assessment(samples).is_none_or(|assessment| !assessment.is_undecided());
         samples.len() as u32 >= precision.cap || metrics.iter().all(narrow) && is_decided()
     }
 

@@ -149,9 +149,8 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
         all.point.set.push(format!("seed={}", all.system.scenario().seed.wrapping_add(round)));
         all.system.add_worst_loss(&all.point(&values), 4 * INITIAL_REPLICATIONS)?;
         let mut fresh = all.decide(values)?;
-        fresh.outcome = all
-            .system
-            .test(&all.point(&fresh.values), REPLICATIONS_MAX.min(all.system.replications_max(&fresh.outcome.trial)))?;
+        let least = REPLICATIONS_MAX.min(all.system.replications_max(&fresh.outcome.trial));
+        fresh.outcome = all.system.confirm(&all.point(&fresh.values), least)?;
         if all.passes(&fresh) {
             return Ok((with_certainty(&all, fresh, generous)?, true));
         } else if round == CONFIRMATIONS_MAX {

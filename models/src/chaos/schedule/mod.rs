@@ -137,7 +137,7 @@ impl Schedule {
     }
 
     /// Whether its nemesis reads a metric.
-    pub fn reads_metrics(&self) -> bool {
+    fn reads_metrics(&self) -> bool {
         self.nemesis().is_some_and(|nemesis| !nemesis.metrics().is_empty())
     }
 

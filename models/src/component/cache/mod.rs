@@ -442,6 +442,7 @@ impl Caches {
     /// do not all expire at once.
     fn preload(&self, store: &mut Store) {
         let Cache { warm, preloaded, ttl, .. } = self.settings;
+        sim_core::work::count(preloaded.saturating_sub(warm));
         for key in (warm + 1..=preloaded).rev() {
             let left = (preloaded - key + 1) as f64 / preloaded as f64;
             store.keep(Time::ZERO, key, self.size(key), ttl.map_or(Time::MAX, |ttl| Time::ZERO + ttl.scale(left)));
@@ -451,6 +452,7 @@ impl Caches {
     /// Loads the most popular keys, which have the lowest numbers. The most popular is inserted last, as the most
     /// recently used.
     fn warm(&self, now: Time, store: &mut Store) {
+        sim_core::work::count(self.settings.warm);
         for key in (1..=self.settings.warm).rev() {
             store.keep(now, key, self.size(key), self.expires_at(now));
         }

@@ -60,6 +60,9 @@ use super::{
 };
 use crate::requests::attribution::ReplicationLag;
 
+/// Looking at this many shards is one step of [work](sim_core::work).
+const SHARDS_PER_WORK: u64 = 8;
+
 /// The index of one replica (one copy of the data) within its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CopyId(pub u16);
@@ -629,6 +632,7 @@ impl Data {
 
     /// Processes everything that is due on a shard.
     fn poll_shard(&mut self, env: &mut Env<'_, '_>, number: u16) {
+        sim_core::work::count(self.shards.len() as u64 / SHARDS_PER_WORK);
         let is_serving = |shard: &&Shard| shard.replication.is_serving(env.now, &shard.members);
         let serving = Serving { serving: self.shards.iter().filter(is_serving).count(), all: self.shards.len() };
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];

@@ -20,6 +20,11 @@ use serde::{Deserialize, Serialize};
 
 use super::kv_cache::{BlockId, BlockKey, Blocks};
 
+/// Advancing this many sequences by a token is one step of [work](sim_core::work).
+const SEQUENCES_PER_WORK: u64 = 4;
+/// An engine step costs as much as advancing this many more sequences.
+const STEP_WORK: u64 = 2;
+
 /// LLM scheduling policy: which requests are admitted first and preempted last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Policy {
@@ -344,6 +349,7 @@ impl Scheduler {
     /// Completes `steps` consecutive steps that [differ only in context length](Scheduler::alike). Calls `first` for
     /// each request that produced its first token, and returns the finished requests.
     pub fn finish(&mut self, steps: u32, mut first: impl FnMut(&Request)) -> Vec<Sequence> {
+        sim_core::work::count(u64::from(steps) * (STEP_WORK + self.running.len() as u64) / SEQUENCES_PER_WORK);
         self.made += u64::from(steps - 1) * self.running.len() as u64;
         for _ in 1..steps {
             for sequence in &mut self.running {

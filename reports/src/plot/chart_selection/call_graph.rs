@@ -35,7 +35,8 @@ impl<'a> Chooser<'a> {
         }
         let has_groups = collapsed.groups.iter().any(|group| group.content != Content::Single);
         let notes = [
-            (self.results.replications > 1).then(|| "edges show the first replication".to_owned()),
+            (self.results.replications > 1)
+                .then(|| format!("edges show {}", crate::summary::sample::name(self.results))),
             edges.iter().any(|edge| edge.is_marked).then(|| "highlighted: path to the root cause".to_owned()),
             has_groups.then(|| "stacked boxes are groups; call_graph.csv has all calls".to_owned()),
         ];

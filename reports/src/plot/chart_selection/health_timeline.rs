@@ -1,9 +1,10 @@
 //! Builds the health timeline, which shows when each service or other entity was up, degraded or down.
 
-use super::{Chooser, FIRST_REPLICATION};
+use super::Chooser;
 use crate::metrics_by_subject::subject_ranking::{HealthPeriod, Subject, counted};
 use crate::plot::chart::{Caption, Chart, Health, HealthChart, HealthRow, Period};
 use crate::plot::display_names;
+use crate::summary::sample;
 
 /// The maximum number of rows in the timeline.
 const ROWS_MAX: usize = 24;
@@ -30,7 +31,7 @@ impl Chooser<'_> {
             omitted.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun)).collect();
         let shown: Vec<Subject<'_>> = rows.iter().map(|row| (row.key.0.as_str(), row.key.1.as_str())).collect();
         let notes = [
-            if self.results.replications > 1 { FIRST_REPLICATION.to_owned() } else { String::new() },
+            sample::qualifier(self.results),
             self.root_note(&shown),
             if omitted.is_empty() { String::new() } else { format!("not shown: {}", omitted.join(" and ")) },
         ];

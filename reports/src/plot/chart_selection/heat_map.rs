@@ -4,11 +4,12 @@
 
 use sim_core::results::{Group, Series};
 
+use super::Chooser;
 use super::shown_services::empty_note;
-use super::{Chooser, FIRST_REPLICATION};
 use crate::format;
 use crate::metrics_by_subject::subject_ranking::peak;
 use crate::plot::chart::{Caption, Chart, HeatChart, HeatColumns};
+use crate::summary::sample;
 
 /// The maximum number of rows in a heat map.
 const ROWS_MAX: usize = 24;
@@ -111,7 +112,7 @@ impl Chooser<'_> {
         let logarithmic = least > 0.0 && most > WIDE_SPAN * least;
         let subjects: Vec<_> = rows.iter().map(|(group, _)| (heat_map.kind, group.subject.as_str())).collect();
         let notes = [
-            if self.results.replications > 1 { FIRST_REPLICATION.to_owned() } else { String::new() },
+            sample::qualifier(self.results),
             self.root_note(&subjects),
             self.ranking.cut_note(heat_map.kind, (ROWS_MAX, drawable), "highest peak"),
             empty_note(all - drawable, heat_map.kind),

@@ -2,12 +2,13 @@
 
 use sim_core::order::Order;
 
-use super::{Chooser, FIRST_REPLICATION};
+use super::Chooser;
 use crate::format;
 use crate::plot::chart::{Caption, Chart};
 use crate::plot::event_periods::Window;
 use crate::plot::lanes::{Lane, LaneChart, Span};
 use crate::plot::style::{FAULT_BAR, ON_PALE, SKY, VERMILION};
+use crate::summary::sample;
 
 /// The maximum number of injections in the chart.
 const LANES_MAX: usize = 20;
@@ -86,7 +87,7 @@ impl Chooser<'_> {
         (!spans.is_empty()).then(|| Lane { name: "events".to_owned(), note: String::new(), height: HEIGHT, spans })
     }
 
-    /// A lane chart of the whole first replication, with a file name and a title.
+    /// A lane chart of the whole described replication, with a file name and a title.
     pub(super) fn lane_chart(
         &self,
         (name, title): (String, String),
@@ -98,8 +99,7 @@ impl Chooser<'_> {
         if legend.iter().all(|(_, color)| *color != FAULT_BAR) {
             legend.push(("fault, action or release", FAULT_BAR));
         }
-        let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
-        let caption = Caption::new(name, title, self.subtitle(&[first.to_owned(), note.to_owned()]));
+        let caption = Caption::new(name, title, self.subtitle(&[sample::qualifier(self.results), note.to_owned()]));
         let to_s = self.results.simulated_seconds;
         Chart::Lanes(LaneChart { caption, from_s: 0.0, to_s, lanes, legend, description })
     }

@@ -28,7 +28,8 @@ impl Chooser<'_> {
         } else {
             String::new()
         };
-        let marks = if self.windows.is_empty() { "" } else { "markers are from the first replication" };
+        let marks = format!("markers are from {}", crate::summary::sample::name(self.results));
+        let marks = if self.windows.is_empty() { "" } else { &marks };
         let panels = panels(series, |group| format!("#{}", group.subject));
         self.timed(
             self.total_sample_size(),

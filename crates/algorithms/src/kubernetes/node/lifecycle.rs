@@ -208,6 +208,7 @@ impl Lifecycle {
 
     /// Checks all nodes, and appends the resulting actions to `effects`.
     pub fn monitor(&mut self, now: Time, nodes: &[NodeView], effects: &mut Vec<Effect>) {
+        sim_core::work::count(nodes.len() as u64);
         for zone in self.zones.values_mut() {
             zone.counts = NodeCounts::default();
         }

@@ -18,7 +18,7 @@ use gameday_spec::schema::During;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;
 use sim_core::metric_value::Metric;
-use sim_core::stats::Histogram;
+use sim_core::stats::{Histogram, SparseHistogram};
 
 use super::{Estimate, SamplingError, Support};
 use crate::metrics::check_metrics::tallies;
@@ -68,41 +68,31 @@ impl Statistic {
             None => metric.name.ends_with(".p99").then_some(Statistic::Percentile(0.99)),
         }
     }
-
-    /// Estimates the statistic from the batches of each replication. `None` if they have no requests.
-    pub(crate) fn estimate(self, rows: Vec<Vec<Batch<'_>>>) -> Option<Estimate> {
-        let sample = Sample::new(rows)?;
-        Some(match self {
-            Statistic::Mean => sample.mean(),
-            Statistic::Percentile(q) => sample.percentile(q),
-        })
-    }
 }
 
-/// The number of consecutive requests whose latencies count as one observation, because they share a busy period.
-pub(crate) fn busy_period_size(rows: Vec<Vec<Batch<'_>>>) -> f64 {
-    // Latencies that are all about the same have not queued, however closely they follow each other.
-    let varied = Sample::new(rows).filter(|sample| sample.quantile(0.99) > 1.1 * sample.quantile(0.1));
-    varied.map_or(1.0, |sample| sample.evidence(1.0, 1.0).design_effect)
+/// The name that `metric` shares with the other statistics of the same duration, if it can have histograms.
+pub(crate) fn duration_of(metric: &Metric) -> Option<&str> {
+    Statistic::of(metric)?;
+    metric.name.strip_suffix(".p99").or(metric.name.split('.').next())
 }
 
 /// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
 /// histogram.
-pub(crate) fn batches<'a>(
+pub(crate) fn batches(
     layout: &Layout<'_>,
-    replication: &'a Replication,
+    replication: &Replication,
     during: During,
     metric: &Metric,
-) -> Option<Vec<Batch<'a>>> {
+) -> Option<Vec<PackedBatch>> {
     let Metric { kind, subject, name, .. } = metric;
     let is_in = |known: &[(&str, f64)]| known.iter().any(|(known, _)| known == name);
     let with_failures = is_in(&PERCENTILES_OF_ALL);
     if name == metric::LATENCY_MEAN || is_in(&PERCENTILES) || with_failures {
         let tallies = tallies(&replication.measure, Subject::find(layout.scenario, kind, subject)?, during);
-        return Some(tallies.iter().map(|tally| Batch::of(tally, with_failures)).collect());
+        return Some(tallies.iter().map(|tally| PackedBatch::of(tally, with_failures)).collect());
     }
     let latency = whole_run(layout, replication, metric, name.strip_suffix(".p99")?)?;
-    Some(vec![Batch { latency: Cow::Borrowed(latency), failed: 0 }])
+    Some(vec![PackedBatch(latency.pack(), 0)])
 }
 
 /// Returns the whole-run histogram of a duration that is not recorded per batch: a service's queueing time or a
@@ -126,8 +116,8 @@ fn whole_run<'a>(
 }
 
 /// The requests of one part of a replication.
-pub(crate) struct Batch<'a> {
-    latency: Cow<'a, Histogram>,
+struct Batch {
+    latency: SparseHistogram,
     /// The number of failed requests, which rank as slower than every successful one.
     failed: u64,
 }
@@ -136,29 +126,20 @@ pub(crate) struct Batch<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PackedBatch(String, u64);
 
-impl<'a> Batch<'a> {
-    pub(crate) fn of(tally: &'a Tally, with_failures: bool) -> Batch<'a> {
-        let (latency, failed) = if with_failures { tally.all_requests() } else { (Cow::Borrowed(&tally.latency), 0) };
-        Batch { latency, failed }
-    }
-
-    pub(crate) fn pack(&self) -> PackedBatch {
-        PackedBatch(self.latency.pack(), self.failed)
-    }
-}
-
 impl PackedBatch {
-    /// Restores the batch. Returns `None` if its text is damaged.
-    pub(crate) fn unpack(&self) -> Option<Batch<'static>> {
-        Some(Batch { latency: Cow::Owned(Histogram::unpack(&self.0)?), failed: self.1 })
+    pub(crate) fn of(tally: &Tally, with_failures: bool) -> PackedBatch {
+        let (latency, failed) = if with_failures { tally.all_requests() } else { (Cow::Borrowed(&tally.latency), 0) };
+        let mut text = latency.pack();
+        text.shrink_to_fit();
+        PackedBatch(text, failed)
     }
 }
 
 /// The requests of all replications.
-struct Sample<'a> {
+pub(crate) struct Latencies {
     /// The batches of each replication, in time order.
-    rows: Vec<Vec<Batch<'a>>>,
-    latency: Histogram,
+    rows: Vec<Vec<Batch>>,
+    pub(crate) latency: Histogram,
     /// All requests, including the failed ones.
     count: f64,
 }
@@ -172,13 +153,36 @@ struct Evidence {
     design_effect: f64,
 }
 
-impl<'a> Sample<'a> {
-    /// Pools the batches. `None` if they have no requests.
-    fn new(rows: Vec<Vec<Batch<'a>>>) -> Option<Sample<'a>> {
+impl Latencies {
+    /// Pools the batches of each replication. `None` if they have no requests, or if any is damaged.
+    pub(crate) fn new<'a>(replications: impl Iterator<Item = &'a [PackedBatch]>) -> Option<Latencies> {
         let mut latency = Histogram::default();
-        rows.iter().flatten().for_each(|batch| latency.merge(&batch.latency));
+        let mut rows = Vec::new();
+        for batches in replications {
+            let mut row = Vec::with_capacity(batches.len());
+            for PackedBatch(text, failed) in batches {
+                let histogram = Histogram::unpack(text)?;
+                latency.merge(&histogram);
+                row.push(Batch { latency: SparseHistogram::from(&histogram), failed: *failed });
+            }
+            rows.push(row);
+        }
+
         let count = latency.count() + rows.iter().flatten().map(|batch| batch.failed).sum::<u64>();
-        (count > 0).then_some(Sample { rows, latency, count: count as f64 })
+        (count > 0).then_some(Latencies { rows, latency, count: count as f64 })
+    }
+
+    pub(crate) fn estimate(&self, statistic: Statistic) -> Estimate {
+        match statistic {
+            Statistic::Mean => self.mean(),
+            Statistic::Percentile(q) => self.percentile(q),
+        }
+    }
+
+    /// The number of consecutive requests whose latencies count as one observation, because they share a busy period.
+    pub(crate) fn busy_period_size(&self) -> f64 {
+        // Latencies that are all about the same have not queued, however closely they follow each other.
+        if self.quantile(0.99) > 1.1 * self.quantile(0.1) { self.evidence(1.0, 1.0).design_effect } else { 1.0 }
     }
 
     /// The latency in milliseconds that the fraction `q` of all requests does not exceed.
@@ -196,7 +200,7 @@ impl<'a> Sample<'a> {
 
     /// Estimates the sampling error of the sum of `amount` over all batches, allowing for their different request
     /// counts. Returns `None` for a single batch.
-    fn error(&self, amount: &dyn Fn(&Batch<'_>) -> f64) -> Option<SamplingError> {
+    fn error(&self, amount: &dyn Fn(&Batch) -> f64) -> Option<SamplingError> {
         let length = self.rows.iter().map(Vec::len).max().filter(|length| length * self.rows.len() > 1)?;
         let mut rows: Vec<Vec<f64>> = self.rows.iter().map(|row| row.iter().map(amount).collect()).collect();
         let per_request = rows.iter().flatten().sum::<f64>() / self.count;
@@ -214,7 +218,7 @@ impl<'a> Sample<'a> {
     /// quantile converts a standard error to the half-width of a confidence interval.
     fn clustering(&self, tail: f64) -> Option<(f64, f64)> {
         let threshold = (self.quantile(1.0 - tail) * NANOS_PER_MS).round() as u64;
-        let above = |batch: &Batch<'_>| {
+        let above = |batch: &Batch| {
             batch.latency.fraction_above(threshold) * batch.latency.count() as f64 + batch.failed as f64
         };
         let error = self.error(&above)?;

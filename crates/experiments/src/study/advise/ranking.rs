@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use gameday_analysis::assessment::Schedule;
 use gameday_analysis::safeguards::given_up;
 use sim_core::harm::Harm;
 use sim_core::metric;
@@ -29,8 +30,6 @@ const REPLICATIONS_MIN: u32 = 3;
 /// The maximum number of rounds of choosing and verifying the best changes. Each round replaces those that further
 /// replications showed to be unsafe or ineffective.
 const PASSES: usize = 3;
-/// The maximum number of replications with which the checks of a recommended change are decided.
-pub(super) const DECIDING_MAX: u32 = 80;
 
 /// The recommended changes and their measurements.
 pub(super) struct Ranking {
@@ -105,16 +104,14 @@ impl CandidateSearch<'_> {
         Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
     }
 
-    /// Adds replications to each acceptable change in `points` whose checks are undecided, as far as the budget allows.
+    /// Confirms each acceptable change in `points` with the sample of a run, as far as the budget allows.
     fn decide(&mut self, points: &[usize]) -> io::Result<()> {
         for &point in points {
             loop {
                 let assessment = self.runner.assess(point, usize::MAX);
-                let more = (2 * assessment.replications()).min(DECIDING_MAX);
-                let is_open =
-                    assessment.is_acceptable() && (assessment.needs_replications() || assessment.needs_confirmation());
-                let is_affordable = (1..=self.left()).contains(&self.runner.missing(&[point], more));
-                if !(is_open && is_affordable && self.runner.extend(&[point], more)?) {
+                let Some(more) = Schedule::of_run(None).next(&assessment) else { break };
+                let is_affordable = self.runner.missing(&[point], more) <= self.left();
+                if !(assessment.is_acceptable() && is_affordable && self.runner.extend(&[point], more)?) {
                     break;
                 }
             }

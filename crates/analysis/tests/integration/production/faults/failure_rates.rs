@@ -81,17 +81,6 @@ fn each_injection_draws_its_repair_time() {
 }
 
 #[test]
-fn one_draw_of_a_repair_time_does_not_pass() {
-    let fault = r#"what: Slow(2.0), when: At("1h"), lasts: Exponential(mean: "5h")"#;
-    let conditions = run(fault, r#"expect: [(slo: "users", good: "90%")]"#).conditions();
-    assert!(
-        conditions
-            .iter()
-            .any(|condition| condition.verdict == Verdict::Inconclusive && condition.message.contains("draws"))
-    );
-}
-
-#[test]
 fn settings_that_contradict_a_rate_or_a_repair_time_are_rejected() {
     let cases = [
         (r#"Pause, when: Each(mean: "1h"), target: (count: 2)"#, "remove `count`"),

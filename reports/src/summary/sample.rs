@@ -1,0 +1,45 @@
+//! Says how many replications a verdict rests on, and which one of them the details describe.
+
+use sim_core::condition::has_criteria;
+use sim_core::results::{Results, Verdict};
+use sim_core::sample::{self, Sample};
+
+use crate::format;
+
+/// The sample for a headline. That of a pass has its bound: "200 replications: harm in 1 run of 40 would have shown".
+pub(crate) fn text(results: &Results) -> String {
+    let Sample { replications, described, is_final } = results.sample();
+    let is_judged = has_criteria(&results.checks, &results.conditions()) && !super::is_incomplete(results);
+
+    match replications {
+        1 if described > 0 => name(results),
+        1 if !is_final => "1 replication; `gameday test` runs more".to_owned(),
+        2.. if is_judged && results.verdict() == Verdict::Pass => sample::claim(replications),
+        _ => format::plural(f64::from(replications), "replication"),
+    }
+}
+
+/// The replication that the incidents, series and tables describe: "replication 7".
+pub(crate) fn name(results: &Results) -> String {
+    format!("replication {}", results.sample().described + 1)
+}
+
+/// The [`name`] if the metrics cover several replications, or else an empty string. It qualifies the values of one.
+pub(crate) fn qualifier(results: &Results) -> String {
+    if results.replications > 1 { name(results) } else { String::new() }
+}
+
+/// The [`qualifier`] as the end of a phrase: " in replication 7".
+pub(crate) fn in_described(results: &Results) -> String {
+    if results.replications > 1 { format!(" in {}", name(results)) } else { String::new() }
+}
+
+/// Names the replication that explains a verdict other than a pass, unless the description of an incident names it.
+pub(crate) fn described(results: &Results) -> Option<String> {
+    let is_open =
+        results.sample().replications > 1 && results.verdict() != Verdict::Pass && results.troubles.is_empty();
+    let is_judged = has_criteria(&results.checks, &results.conditions());
+    let details = if results.replications > 1 { "causes and charts" } else { "details" };
+
+    (is_open && is_judged).then(|| format!("The {details} are those of {}.", name(results)))
+}

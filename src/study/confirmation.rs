@@ -1,0 +1,32 @@
+//! The `gameday test` command that confirms the winner of a study on a full sample of replications.
+
+use gameday_experiments::study::Request;
+
+use crate::shell_command;
+
+/// The scenario of a study, with the overrides that all its configurations share.
+pub(crate) struct StudiedScenario {
+    file: String,
+    overrides: Vec<String>,
+}
+
+impl StudiedScenario {
+    pub(crate) fn of(request: &Request) -> StudiedScenario {
+        StudiedScenario { file: request.scenario.clone(), overrides: request.set.clone() }
+    }
+
+    /// The stand-in for a scenario that only the shards of a sweep know.
+    pub(crate) fn unknown() -> StudiedScenario {
+        StudiedScenario { file: "SCENARIO".to_owned(), overrides: Vec::new() }
+    }
+
+    /// The note with the command that tests the configuration with these `settings`.
+    pub(crate) fn confirmation(&self, settings: &[String]) -> String {
+        confirmation(&self.file, &[&self.overrides, settings].concat())
+    }
+}
+
+/// The note with the command that tests `file` with these `overrides`.
+pub(crate) fn confirmation(file: &str, overrides: &[String]) -> String {
+    format!("Confirm {}", shell_command::suggested("test", file, overrides))
+}
