@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gameday_analysis::assessment::{Assessment, assess};
+use gameday_analysis::assessment::{Assessment, Schedule, assess};
 use gameday_spec::schema::Scenario;
 use sim_core::harm::Harm;
 use sim_core::rng::mix;
@@ -41,6 +41,10 @@ pub(super) struct Runs {
 impl Runs {
     pub(super) fn first(&self) -> &Trial {
         &self.trials[0][0]
+    }
+
+    pub(super) fn seeds(&self) -> u32 {
+        self.trials.len() as u32
     }
 
     /// The run with the largest `value`, and the indices of its seed and its variant.
@@ -250,6 +254,20 @@ impl<'a> DrillComparison<'a> {
             trials,
             workloads: self.workloads.iter().filter(|name| !left_out.contains(*name)).cloned().collect(),
         })
+    }
+
+    /// The number of seeds that `gameday run` would give `drill` on `version`, and at least `seeds`.
+    pub(super) fn seeds_of_run(&self, version: &Candidate, drill: &Drill, mut seeds: u32) -> Result<u32, Halt> {
+        let schedule = Schedule::of_run(Some(self.cap));
+        while let Some(more) = schedule.next(&self.run(version, drill, seeds)?.assessment()) {
+            seeds = more;
+        }
+        Ok(seeds)
+    }
+
+    /// The number of seeds that confirm the `runs` of a drill, if this number of `drills` share the budget of one run.
+    pub(super) fn confirming_seeds(&self, runs: &Runs, drills: usize) -> u32 {
+        Schedule::of_drill(&runs.assessment(), runs.seeds(), drills).min(self.cap).max(runs.seeds())
     }
 
     /// Runs the first seeds of many fault drills in batches, to keep all threads busy. Later comparisons reuse the

@@ -84,7 +84,9 @@ impl<'a> ReviewStages<'a> {
             return self.add_blocked_updates(&drills, review);
         }
         let mut differences = Vec::new();
-        let searched = self.search(&drills, &mut differences, review);
+        let searched = self
+            .search(&drills, &mut differences, review)
+            .and_then(|()| self.confirm(&drills, &mut differences, review));
         let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
         found.order_by(|(a, _), (b, _)| a.effect.cmp(&b.effect).then(b.size().abs().total_cmp(&a.size().abs())));
         let mut differences: Vec<Difference>;
@@ -323,7 +325,10 @@ impl<'a> ReviewStages<'a> {
         for batch in drills.chunks(BATCH) {
             let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, first_seeds(drill))).collect();
             self.comparison.warm(self.sides, &batch)?;
-            for (drill, seeds) in batch {
+            for (drill, mut seeds) in batch {
+                if drill.kind == Kind::AsWritten && !self.case.is_quick {
+                    seeds = self.comparison.seeds_of_run(self.sides[1], drill, seeds)?;
+                }
                 let found = match self.comparison.compare(self.sides, drill, seeds)? {
                     Ok(found) => found,
                     Err(reason) => {
@@ -337,21 +342,7 @@ impl<'a> ReviewStages<'a> {
                 self.add_doubts(drill, seeds, &changed, review)?;
                 let is_broken =
                     drill.kind == Kind::NoFault && found.iter().any(|difference| self.is_outage(difference));
-                for difference in found.into_iter().filter(|own| !self.is_invented(&own.measure)) {
-                    if !self.case.is_quick && self.both_versions().is_coincidence(&difference)? {
-                        let note = format!(
-                            "An unclear difference was dropped, because it needs start-up times just as they are \
-                             guessed: {}.",
-                            drill.describe()
-                        );
-                        if !review.notes.contains(&note) {
-                            review.notes.push(note);
-                        }
-                        continue;
-                    }
-                    review.findings.push(self.comparison.finding(self.sides, &difference)?);
-                    differences.push(difference);
-                }
+                self.add_findings(found, differences, review)?;
                 if is_broken {
                     self.has_outage = true;
                     review
@@ -360,6 +351,51 @@ impl<'a> ReviewStages<'a> {
                     return Ok(());
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Confirms that no drill is worse, if that is the answer so far. The drills share the budget of one run.
+    fn confirm(&self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
+        if self.case.is_quick || differences.iter().any(|difference| difference.effect != Effect::Better) {
+            return Ok(());
+        }
+
+        let comparison = DrillComparison { is_one_sided: true, ..self.comparison.clone() };
+        for drill in drills.iter().filter(|drill| drill.kind != Kind::AsWritten) {
+            let first = comparison.run(self.sides[1], drill, first_seeds(drill))?;
+            let seeds = comparison.confirming_seeds(&first, self.sides.len() * drills.len());
+            if seeds > first.seeds() {
+                let mut found = comparison.compare(self.sides, drill, seeds)?.unwrap_or_default();
+                found.retain(|difference| difference.effect == Effect::Worse);
+                self.add_findings(found, differences, review)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds each difference that was `found` to `differences` and to the findings, unless it is an artefact.
+    fn add_findings(
+        &self,
+        found: Vec<Difference>,
+        differences: &mut Vec<Difference>,
+        review: &mut Review,
+    ) -> Result<(), Halt> {
+        for difference in found.into_iter().filter(|own| !self.is_invented(&own.measure)) {
+            let drill = &difference.drill;
+            if !self.case.is_quick && self.both_versions().is_coincidence(&difference)? {
+                let note = format!(
+                    "An unclear difference was dropped, because it needs start-up times just as they are \
+                     guessed: {}.",
+                    drill.describe()
+                );
+                if !review.notes.contains(&note) {
+                    review.notes.push(note);
+                }
+                continue;
+            }
+            review.findings.push(self.comparison.finding(self.sides, &difference)?);
+            differences.push(difference);
         }
         Ok(())
     }
@@ -381,11 +417,8 @@ impl<'a> ReviewStages<'a> {
     /// The scenario as written must meet all conditions of a pass. In a drill, only a gap of a `changed` service counts,
     /// because the drill is meant to do harm and may find no target. A setting that the import leaves out never counts.
     fn add_doubts(&self, drill: &Drill, seeds: u32, changed: &[String], review: &mut Review) -> Result<(), Halt> {
-        let mut assessment = self.comparison.run(self.sides[1], drill, seeds)?.assessment();
+        let assessment = self.comparison.run(self.sides[1], drill, seeds)?.assessment();
         let is_as_written = drill.kind == Kind::AsWritten;
-        if is_as_written && assessment.doubts().any(|condition| condition.kind == ConditionKind::Chance) {
-            assessment = self.comparison.run(self.sides[1], drill, self.comparison.cap)?.assessment();
-        }
 
         let counts = |own: &&Condition| match &own.service {
             _ if is_as_written => true,

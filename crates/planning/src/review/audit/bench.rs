@@ -82,13 +82,24 @@ impl<'a> Bench<'a> {
 
     /// The drills of these `kinds` that apply to `service`.
     pub(super) fn drills(&self, service: &str, kinds: &[Kind]) -> Vec<Drill> {
-        let scope = Scope { changed: vec![service.to_owned()], ..Scope::default() };
-        let all = Drill::all(&scope, [self.scenario(); 2], self.has_cluster, &[]);
+        let all = self.all_drills(service);
         kinds.iter().filter_map(|kind| all.iter().find(|drill| drill.kind == *kind).cloned()).collect()
     }
 
     pub(super) fn run(&self, drill: Drill) -> Result<Outcome, Halt> {
         Ok(Outcome { runs: self.comparison.run(&self.sides[0], &drill, SEEDS)?, drill })
+    }
+
+    /// Confirms a harmless `outcome` of a drill of `service` with more seeds. All drills of this number of `services`
+    /// share the budget of one run.
+    pub(super) fn confirm(&self, outcome: Outcome, service: &str, services: usize) -> Result<Outcome, Halt> {
+        let seeds = self.comparison.confirming_seeds(&outcome.runs, services * self.all_drills(service).len());
+        Ok(Outcome { runs: self.comparison.run(&self.sides[0], &outcome.drill, seeds)?, ..outcome })
+    }
+
+    fn all_drills(&self, service: &str) -> Vec<Drill> {
+        let scope = Scope { changed: vec![service.to_owned()], ..Scope::default() };
+        Drill::all(&scope, [self.scenario(); 2], self.has_cluster, &[])
     }
 
     fn mean(&self, outcome: &Outcome, measure: &Measure) -> f64 {
@@ -145,10 +156,11 @@ impl<'a> Bench<'a> {
         gaps.map(|own| (own.service.clone(), own.message.clone())).collect()
     }
 
-    /// The most important improvement of the second version in `drills`.
-    pub(super) fn gain(&self, drills: &[Drill]) -> Result<Option<Gain>, Halt> {
+    /// The most important improvement of the second version in the drills that were `harmful`.
+    pub(super) fn gain(&self, harmful: &[Outcome]) -> Result<Option<Gain>, Halt> {
         let mut gains: Vec<Difference> = Vec::new();
-        for drill in drills {
+        for Outcome { drill, runs } in harmful {
+            let seeds = runs.seeds();
             // After a first gain, only a drill that is blocked can show a more important one.
             if !gains.is_empty() && self.comparison.runner.takes_shortcuts() {
                 let runs = self.comparison.run(&self.sides[0], drill, SEEDS)?;
@@ -158,7 +170,7 @@ impl<'a> Bench<'a> {
                 }
             }
             // Seeds are added only until a regression is clear, so ask whether taking the remedy away is one.
-            let found = self.comparison.compare([&self.sides[1], &self.sides[0]], drill, SEEDS)?.unwrap_or_default();
+            let found = self.comparison.compare([&self.sides[1], &self.sides[0]], drill, seeds)?.unwrap_or_default();
             gains.extend(found.into_iter().filter(|own| own.effect == Effect::Worse));
         }
         // The drills come in the order of how often they happen for real.

@@ -11,7 +11,7 @@ use super::bench::{Bench, Gain, Outcome};
 use super::results::{Exposure, TestedRemedy, WeakPoint};
 use super::versions::{Remedied, Subject};
 use super::weaknesses::{self, Weakness};
-use crate::review::drill::{Drill, Kind};
+use crate::review::drill::Kind;
 use crate::review::harm_metrics::Measure;
 use crate::variant_runner::Halt;
 
@@ -80,10 +80,18 @@ impl Treatment<'_, '_> {
         let is_shared =
             |kind: &&Kind| weaknesses.iter().all(|own| (own.is_possible)(service) && own.drills.contains(kind));
         let kinds = Vec::from_iter(weaknesses[0].drills.iter().filter(is_shared).cloned());
-        let mut harmful = Vec::new();
+
+        let mut outcomes = Vec::new();
         for drill in self.alone.drills(self.name, &kinds) {
-            harmful.extend(Some(self.alone.run(drill)?).filter(|outcome| self.alone.is_harmful(outcome)));
+            outcomes.push(self.alone.run(drill)?);
         }
+        if !outcomes.iter().any(|outcome| self.alone.is_harmful(outcome)) {
+            let services = self.auditor.system.unwrap_or(&self.alone).scenario().services.len();
+            let confirmed = outcomes.into_iter().map(|outcome| self.alone.confirm(outcome, self.name, services));
+            outcomes = confirmed.collect::<Result<_, _>>()?;
+        }
+
+        let mut harmful = Vec::from_iter(outcomes.into_iter().filter(|outcome| self.alone.is_harmful(outcome)));
         if weaknesses.iter().any(|weakness| weakness.is_blockage()) {
             harmful.retain(|outcome| self.alone.blockage(outcome).is_some());
         }
@@ -121,7 +129,7 @@ impl Treatment<'_, '_> {
         &self,
         gain: Gain,
         (bench, candidate): (&Bench<'_>, &Subject),
-        drills: &[Drill],
+        drills: &[Outcome],
     ) -> Result<Option<Gain>, Halt> {
         if self.auditor.on_whole(self.current(), |whole| whole.confirms(&gain, bench)).unwrap_or(Ok(true))? {
             return Ok(Some(gain));
@@ -145,7 +153,7 @@ impl Treatment<'_, '_> {
     }
 
     /// Whether `both` is better in `drills` than the current system with the remedy of either of the `pair`.
-    fn needs_both(&self, pair: &[&Weakness], both: &Subject, drills: &[Drill]) -> Result<bool, Halt> {
+    fn needs_both(&self, pair: &[&Weakness], both: &Subject, drills: &[Outcome]) -> Result<bool, Halt> {
         for weakness in pair {
             let bench = self.apply(self.current(), weakness).and_then(|one| self.auditor.bench(&one.subject, both));
             if bench.map(|bench| bench.gain(drills)).transpose()?.flatten().is_none() {
@@ -159,7 +167,6 @@ impl Treatment<'_, '_> {
     fn attempt(&mut self, weaknesses: &[&Weakness]) -> Result<Attempt, Halt> {
         let harmful = self.harmful(weaknesses)?;
         let Some(first) = harmful.first() else { return Ok(Attempt::NotApplicable) };
-        let drills = Vec::from_iter(harmful.iter().map(|outcome| outcome.drill.clone()));
         let mut steps: Vec<Remedied> = Vec::new();
         for weakness in weaknesses {
             let step = self.apply(steps.last().map_or(self.current(), |last| &last.subject), weakness);
@@ -170,11 +177,11 @@ impl Treatment<'_, '_> {
         let Some((candidate, bench)) = candidate.zip(bench) else {
             return self.report_without_remedy(weaknesses, first);
         };
-        let Some(gain) = bench.gain(&drills)? else { return Ok(Attempt::Ineffective) };
-        if weaknesses.len() > 1 && !self.needs_both(weaknesses, candidate, &drills)? {
+        let Some(gain) = bench.gain(&harmful)? else { return Ok(Attempt::Ineffective) };
+        if weaknesses.len() > 1 && !self.needs_both(weaknesses, candidate, &harmful)? {
             return Ok(Attempt::Ineffective);
         }
-        let confirmed = self.confirm(gain, (&bench, candidate), &drills)?;
+        let confirmed = self.confirm(gain, (&bench, candidate), &harmful)?;
         let Some(Gain { exposure, after, .. }) = confirmed else { return Ok(Attempt::Ineffective) };
         let point = |weakness: &&Weakness| WeakPoint {
             effect: Some(exposure.clone()),
