@@ -101,8 +101,7 @@ pub(crate) fn misses(results: &Results) -> Vec<String> {
     let conditions = crate::verdict::counted_conditions(results);
     let is_reported =
         |name: &str| conditions.iter().any(|own| own.kind == ConditionKind::NoEffect && own.subject == name);
-    results
-        .missed()
+    crate::summary::sample::missed(results)
         .iter()
         .filter(|missed| !is_reported(&missed.name))
         .map(|missed| format!("{}.", missed.describe()))
@@ -113,7 +112,7 @@ pub(crate) fn misses(results: &Results) -> Vec<String> {
 /// `None` if there are none.
 pub(crate) fn miss_count(results: &Results) -> Option<String> {
     let allowed: Vec<_> = results.conditions().into_iter().filter(|own| own.verdict == Verdict::Pass).collect();
-    let mut missed = results.missed();
+    let mut missed = crate::summary::sample::missed(results);
     missed
         .retain(|missed| !allowed.iter().any(|own| own.kind == ConditionKind::NoEffect && own.subject == missed.name));
     let count = |kind| {

@@ -37,7 +37,7 @@ pub(crate) struct CapacityArgs {
     /// Target half-width of the limit's interval, relative to the limit
     #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "3%", value_parser = width)]
     pub(crate) ci_width: Ratio,
-    /// With --reps auto: maximum replications per load
+    /// With --reps auto, which is the default: maximum replications per load, including the recommended one
     #[arg(help_heading = STATISTICS, long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: u32,
     /// Exit with code 99 also if the verdict is inconclusive

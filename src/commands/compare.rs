@@ -232,11 +232,12 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
 
-    // Without a clear winner, the last variant is the proposed change.
-    let winner = ranking.choice().unwrap_or(observed.len() - 1);
-    if !observed[winner].checks.is_empty() {
-        let Variant { file, set, .. } = &variants(args)?[winner];
-        console.note(&crate::study::confirmation(file, &[args.common(), set.clone()].concat()));
+    // The baseline wins a tie, but then it is the proposed changes that need a larger sample.
+    let winner = ranking.choice().filter(|choice| *choice > 0 || gate.verdict() == results::Verdict::Fail);
+    for (index, Variant { file, set, .. }) in variants(args)?.iter().enumerate() {
+        if winner.map_or(index > 0, |winner| index == winner) && !observed[index].checks.is_empty() {
+            console.note(&crate::study::confirmation(file, &[args.common(), set.clone()].concat()));
+        }
     }
     Ok(exit(args, &results, &gate, console))
 }

@@ -17,6 +17,7 @@ use gameday_spec::text::Diagnostics;
 use rayon::ThreadPool;
 use reports::suite::{Outcome, Status, Suite};
 use serde_json::json;
+use sim_core::results::Verdict;
 
 use self::discover::{Subject, Test};
 use self::execute::Judged;
@@ -128,7 +129,10 @@ impl Session<'_> {
             outcome.set_assessment(&assessment.check_results(), assessment.conditions(), assessment.replications());
             let overrides = [test.combination.overrides(), self.args.set.clone()].concat();
             let mut command = shell_command::suggested("run", &test.file, &overrides);
-            command += &format!(" --reps {}", assessment.replications());
+            command += &match assessment.example().filter(|_| assessment.verdict() == Verdict::Fail) {
+                Some(index) => format!(" --replication {}", index + 1),
+                None => format!(" --reps {}", assessment.replications()),
+            };
             if let Some(period) = test.subject.valid().and_then(|prepared| prepared.summary.estimate_over) {
                 command = shell_command::suggested("availability", &test.file, &overrides);
                 command += &format!(" --over {period}");

@@ -13,6 +13,7 @@ use gameday_spec::Loaded;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::Scenario;
 use gameday_spec::text::{Diagnostics, Source};
+use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
 use sim_core::metric_value::{Attention, Metric};
@@ -105,9 +106,9 @@ impl RecordedRun {
 
     /// The recorded checks and conditions, from `summary.json`, with the metrics of the first `count` replications.
     ///
-    /// If the verdict of the run rests on a larger sample, the stored replications are judged instead, so that all
-    /// variants of a comparison are judged on the same ones.
-    pub(crate) fn observed(&self, count: u32) -> anyhow::Result<Observed> {
+    /// The verdict of a run can rest on a larger sample. Beside a variant that `is_simulated` only `count` times, the
+    /// stored replications are judged instead, and a worse verdict of the sample leaves the comparison undecided.
+    pub(crate) fn observed(&self, count: u32, is_simulated: bool) -> anyhow::Result<Observed> {
         let path = self.folder.join("summary.json");
         let check = |entry: &serde_json::Value| {
             let text = |key: &str| entry[key].as_str().map(str::to_owned);
@@ -125,9 +126,19 @@ impl RecordedRun {
             })
         };
         let summary = super::read_json(&path)?;
-        let is_sampled = summary["sample"]["replications"].as_u64() > Some(self.replications.into());
-        if is_sampled && !self.cells.is_empty() {
-            return Ok(Observed::of_records(self.cells.iter().take(count as usize).cloned().collect()));
+        let sample = summary["sample"]["replications"].as_u64().unwrap_or(0);
+        if is_simulated && sample > self.replications.into() && !self.cells.is_empty() {
+            let mut observed = Observed::of_records(self.cells.iter().take(count as usize).cloned().collect());
+            let verdict = summary["verdict"].as_str().unwrap_or_default();
+            if verdict != "pass"
+                && observed.assessment.as_ref().is_some_and(|stored| stored.verdict().label() != verdict)
+            {
+                let message = format!("the verdict of its run over {sample} replications was `{verdict}`");
+                let help = format!("compare the scenario files with --reps {sample}");
+                let condition = Condition::new(ConditionKind::Chance, "", Verdict::Inconclusive, message, help);
+                observed.conditions.get_or_insert_default().push(condition);
+            }
+            return Ok(observed);
         }
 
         let checks: Option<_> = summary["checks"].as_array().into_iter().flatten().map(check).collect();

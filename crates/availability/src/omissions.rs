@@ -68,9 +68,11 @@ pub(crate) fn find(system: &System<'_>) -> Vec<Omission> {
         ));
     }
     if scenario.guard || !scenario.steady_state.is_empty() {
-        found.push(Omission::note(
+        found.push(Omission::gap(
             "steady_state",
-            "the steady states and the guard, which belong to one experiment".to_owned(),
+            "the steady states and the guard belong to one experiment, and cannot be estimated over a period"
+                .to_owned(),
+            "move them to a scenario that is not estimated, and run that",
         ));
     }
     found

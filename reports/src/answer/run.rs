@@ -81,6 +81,9 @@ fn survived(results: &Results) -> String {
         events.push(format!("the release {}{fate}", value.metric.subject));
     }
 
+    if events.is_empty() && results.sample().replications > results.replications {
+        return format!("The system met its targets in {} replications", results.sample().replications);
+    }
     if events.is_empty() {
         let requests = format::plural(requests::total(results), "request");
         return format!("The system met its targets for {requests}, without any fault");

@@ -52,8 +52,6 @@ const BARS: usize = 20;
 /// The number of points on a percentile curve.
 const PERCENTILE_POINTS: u32 = 160;
 
-/// The note on a chart that shows only the first of several replications.
-
 /// The definition of a chart that plots one column of a time series, with one line per service, workload or other
 /// entity.
 struct Recipe {

@@ -77,7 +77,8 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
 fn replications(results: &Results) -> Option<String> {
     let affected = results.troubled;
     let all = results.sample().replications;
-    (all > 1).then(|| format!("{affected} of {all} had an incident; {} is described", super::sample::name(results)))
+    let described = results.triggers().first().map_or(results.sample().described, |trigger| trigger.replication);
+    (all > 1).then(|| format!("{affected} of {all} had an incident; replication {} is described", described + 1))
 }
 
 fn period(results: &Results, incident: &DegradedPeriod) -> String {

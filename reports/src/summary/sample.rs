@@ -1,6 +1,7 @@
 //! Says how many replications a verdict rests on, and which one of them the details describe.
 
 use sim_core::condition::has_criteria;
+use sim_core::miss::Missed;
 use sim_core::results::{Results, Verdict};
 use sim_core::sample::{self, Sample};
 
@@ -34,12 +35,27 @@ pub(crate) fn in_described(results: &Results) -> String {
     if results.replications > 1 { format!(" in {}", name(results)) } else { String::new() }
 }
 
-/// Names the replication that explains a verdict other than a pass, unless the description of an incident names it.
+/// Says which replication the details are of, if the sample has more to show and no incident is described.
 pub(crate) fn described(results: &Results) -> Option<String> {
-    let is_open =
-        results.sample().replications > 1 && results.verdict() != Verdict::Pass && results.troubles.is_empty();
-    let is_judged = has_criteria(&results.checks, &results.conditions());
-    let details = if results.replications > 1 { "causes and charts" } else { "details" };
+    let all = results.sample().replications;
+    if all == 1 || !results.troubles.is_empty() || !has_criteria(&results.checks, &results.conditions()) {
+        return None;
+    }
 
-    (is_open && is_judged).then(|| format!("The {details} are those of {}.", name(results)))
+    let details = if results.replications > 1 { "causes and charts" } else { "details" };
+    let sentence = format!("The {details} are those of {}", name(results));
+    match results.troubled {
+        0 => (results.verdict() != Verdict::Pass).then(|| format!("{sentence}.")),
+        troubled => Some(format!("{sentence}, which had no incident. {troubled} of the {all} had one.")),
+    }
+}
+
+/// The faults and actions that had no effect in any replication of the sample.
+pub(crate) fn missed(results: &Results) -> Vec<Missed> {
+    let mut missed = results.missed();
+    if results.sample().replications > results.replications {
+        let conditions = results.conditions();
+        missed.retain(|fault| conditions.iter().any(|condition| condition.subject == fault.name));
+    }
+    missed
 }

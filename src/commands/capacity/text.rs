@@ -69,7 +69,9 @@ impl CapacitySummary {
             let recommended = |run: &Recommended| match run.verdict {
                 Verdict::Fail => format!("no load: a run at {} still fails", rate(run.rate)),
                 Verdict::Inconclusive => format!("at most {}, but that run is inconclusive", rate(run.rate)),
-                _ => format!("at most {}, which clearly passes", rate(run.rate)),
+                _ => {
+                    format!("at most {}, which passes ({})", rate(run.rate), sim_core::sample::claim(run.replications))
+                }
             };
             facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
             let label = if capacity.status == Status::Limited { FAILS_FIRST } else { "Check" };

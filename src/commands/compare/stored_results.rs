@@ -240,7 +240,7 @@ impl<'a> Recordings<'a> {
                         .any(|check| !own.contains(check));
                 let is_enough = !lacks_checks && (!can_extend || run.replications == count);
                 if is_enough || missing_data.is_some() {
-                    return run.observed(count).map(Some);
+                    return run.observed(count, self.folders.len() < prepared.plan.points.len()).map(Some);
                 }
                 if lacks_checks {
                     let file = &self.args.files[index];

@@ -22,6 +22,7 @@ const FOR_RANGES: u32 = 16;
 /// A test that has run.
 pub(super) struct Judged {
     pub(super) assessment: Assessment,
+    /// The records of the first replications, which a snapshot reads.
     pub(super) records: Vec<RunRecord>,
     /// The number of replications that the scenario itself asks for.
     pub(super) stated: usize,
@@ -41,6 +42,11 @@ struct Running<'a> {
 impl Running<'_> {
     fn new(scenario: &Prepared) -> Running<'_> {
         Running { scenario, wanted: scenario.summary.replications, settled: None, records: Vec::new() }
+    }
+
+    /// The number of replications whose metrics a snapshot reads. Of the others, only the evidence is kept.
+    fn with_metrics(&self) -> u32 {
+        self.scenario.summary.replications.max(FOR_RANGES)
     }
 
     /// Decides how many replications the test needs after those that it has.
@@ -96,7 +102,15 @@ pub(super) fn judge(
                 record.cell.add_fixed_replicas(&loaded.scenario);
                 Some(record)
             };
-            once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
+
+            let mut result =
+                once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate));
+            if let Ok(ClaimResult::Done(record)) = &mut result
+                && replication >= all[index].with_metrics()
+            {
+                record.cell.figures = Default::default();
+            }
+            result
         };
         for (result, (index, _)) in gather(&jobs, get)?.into_iter().zip(&jobs) {
             let ClaimResult::Done(record) = result else { return Ok(None) };
@@ -108,10 +122,11 @@ pub(super) fn judge(
         }
     }
     delete_unused(cells, &all.iter().map(|own| own.scenario.fingerprint()).collect());
-    let mut judged = all.into_iter().map(|own| {
-        let assessment = own.settled.expect("a test runs until it is settled");
+    let mut judged = all.into_iter().map(|mut own| {
+        let assessment = own.settled.take().expect("a test runs until it is settled");
         let mut evidence = own.records.iter().filter_map(|record| record.evidence.as_deref());
         let error = evidence.find(|evidence| evidence.is_invalid).and_then(|evidence| evidence.incomplete.clone());
+        own.records.truncate(own.with_metrics() as usize);
         Judged {
             assessment,
             seed: own.scenario.summary.seed,

@@ -140,10 +140,37 @@ fn the_sample_does_not_depend_on_the_threads() {
 }
 
 #[test]
-fn a_stored_run_is_no_regression_of_its_own_scenario() {
+fn a_comparison_does_not_hide_that_a_stored_run_failed() {
     let scratch = scratch(RARE_STALL);
+    scratch.write("safe.ron", &RARE_STALL.replace(r#"Constant("10s")"#, r#"Constant("6ms")"#));
     scratch.expect(99, "run s.ron --no-report");
-    scratch.expect(0, "compare s.ron results/s --fail-on-regression 5%");
+    scratch.expect(0, "run safe.ron --no-report");
+
+    assert_eq!(scratch.json(4, "compare results/safe results/s --fail-on-regression 5%")["verdict"], "fail");
+    // One replication of the file shows neither a regression nor its absence.
+    assert_eq!(scratch.json(0, "compare s.ron results/s --fail-on-regression 5%")["verdict"], "inconclusive");
+}
+
+#[test]
+fn a_doubt_counts_although_each_replication_raises_it_for_another_subject() {
+    let services = String::from_iter((0..25).map(|n| format!(r#""s{n}": (endpoints: {{ "get": [Work("1ms")] }}),"#)));
+    let workloads = (0..25).map(|n| format!(r#""w{n}": (to: "s{n}", rate: "5/s", policies: [Timeout("200ms")]),"#));
+    let scratch = scratch(&format!(
+        r#"Scenario(name: "late", duration: "30s", services: {{ {services} }}, workloads: {{ {} }},
+            faults: [(what: Pause, target: (count: 1), when: At("25s"), lasts: "10s")],
+            expect: [(metric: "error_rate", below: "5%")])"#,
+        String::from_iter(workloads)
+    ));
+    assert!(words(&scratch.expect(99, "test s.ron --cap 200")).contains("too soon"));
+}
+
+#[test]
+fn a_fault_that_fires_in_some_replications_has_not_hit_nothing() {
+    let fields = r#"faults: [(what: Slow(1.1), target: (service: "web"), when: Random(mean: "2min", until: "10s"), lasts: "1s")], expect"#;
+    let scratch = scratch(&HEALTHY.replace("expect", fields));
+
+    assert!(words(&scratch.expect(0, "run s.ron --no-report --reps 1")).contains("more replications can also help"));
+    assert!(!scratch.expect(0, "run s.ron --no-report --fail-on-inconclusive").contains("hit nothing"));
 }
 
 #[test]
@@ -167,7 +194,7 @@ fn a_study_states_its_bound_and_the_test_of_its_winner() {
         assert!(words(&output).contains("2 replications: harm in 9 runs of 10 would have shown"), "{output}");
 
         let test = output.lines().find_map(|line| line.strip_prefix("Confirm gameday ")).unwrap();
-        assert!(test.starts_with("test s.ron"), "{test}");
+        assert_eq!(test, "test s.ron --set services.web.queue=900");
         scratch.expect(99, test);
     }
 }
@@ -206,6 +233,13 @@ fn an_estimate_does_not_pass_while_it_ignores_a_check() {
     let scratch = scratch(&HEALTHY.replace("expect: [", fields));
     let estimate = scratch.json(99, "availability s.ron --fail-on-inconclusive");
     assert_eq!((&estimate["verdict"], &estimate["checks"][1]["verdict"]), (&json!("inconclusive"), &json!("pass")));
+
+    scratch.replace(
+        "s.ron",
+        r#"expect: [(metric: "incidents", below: 1), "#,
+        r#"steady_state: { "up": (workload: "users", good: "90%") }, expect: ["#,
+    );
+    assert_eq!(scratch.json(0, "availability s.ron")["verdict"], "inconclusive");
 }
 
 #[test]

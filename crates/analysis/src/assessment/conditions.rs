@@ -2,7 +2,7 @@
 //!
 //! Harm that was observed fails a run, in whichever replication it occurred. Evidence that is missing makes the run
 //! inconclusive, and the condition names what would supply it. In a large sample, some replication always ends just
-//! after a random fault, so missing evidence counts only if [enough replications](counts) lack it.
+//! after a random fault, so missing evidence counts only if [enough replications](without_rare_doubts) lack it.
 
 use std::collections::BTreeSet;
 
@@ -18,13 +18,12 @@ use super::gap_exposure::TOO_SHORT;
 use super::hidden_outages::HiddenOutage;
 use super::incident_endings::Ending;
 use super::pile_up::{CERTAIN, MESSAGE_SENSITIVITY, PileUp};
-use super::random_faults::{are_late_draws, spared_victims};
-use super::schedule::FEWEST;
+use super::random_faults::{are_late_draws, is_random, spared_victims};
+use super::schedule::{FEWEST, MOST};
 
 /// This many replications show whether random incidents, such as the busy periods of a steady system, recover.
 const BUSY_PERIOD_REPLICATIONS: usize = 16;
-/// A random incident that is open in at most `OUTLIERS_MAX` replications can be bad luck, until there are this many.
-const OUTLIER_REPLICATIONS: usize = 200;
+/// A random incident that is open in at most this many replications may yet get a precedent, until the sample is full.
 const OUTLIERS_MAX: usize = 2;
 
 /// A condition, with what a search needs to move towards a pass.
@@ -38,11 +37,20 @@ pub(super) struct AssessedCondition {
     is_early: bool,
     /// The index of a replication that has what the condition describes.
     pub(super) example: Option<usize>,
+    /// The indices of all replications that have it, if it is a finding in single replications.
+    occurrences: Vec<usize>,
 }
 
 impl From<Condition> for AssessedCondition {
     fn from(condition: Condition) -> AssessedCondition {
-        AssessedCondition { condition, margin: -1.0, is_certain: true, is_early: false, example: None }
+        AssessedCondition {
+            condition,
+            margin: -1.0,
+            is_certain: true,
+            is_early: false,
+            example: None,
+            occurrences: Vec::new(),
+        }
     }
 }
 
@@ -59,16 +67,30 @@ impl AssessedCondition {
 
 /// The conditions of a run, worst first.
 pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
-    if let Some(reason) = replications.iter().find_map(|evidence| evidence.incomplete.clone()) {
-        return vec![
-            Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, reason, String::new()).into(),
-        ];
-    }
+    let Some(reason) = replications.iter().find_map(|evidence| evidence.incomplete.clone()) else {
+        return assess_complete(replications);
+    };
+
+    // What the complete replications show to fail still fails.
+    let mut found = if replications[0].incomplete.is_none() { assess_complete(replications) } else { Vec::new() };
+    found.retain(|assessed| assessed.condition.verdict == Verdict::Fail);
+    found.push(Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, reason, String::new()).into());
+    found
+}
+
+fn assess_complete(replications: &[&Evidence]) -> Vec<AssessedCondition> {
+    let findings = [incidents(replications), hidden_outages(replications), gaps(replications)];
+    let [incidents, mut hidden_outages, mut gaps] = without_rare_doubts(findings, replications.len());
 
     let mut found: Vec<AssessedCondition> = abort(replications).into_iter().collect();
     found.extend(super::estimates::findings(replications).into_iter().map(AssessedCondition::from));
-    found.extend(incidents(replications));
-    found.extend(hidden_outages(replications, &found));
+    found.extend(incidents);
+    hidden_outages.retain(|AssessedCondition { condition, .. }| {
+        let covers =
+            |known: &Condition| known.is_like(condition) && known.verdict.worse(condition.verdict) == known.verdict;
+        !found.iter().any(|assessed| covers(&assessed.condition))
+    });
+    found.extend(hidden_outages);
     let pile_ups = pile_ups(replications, &found);
     found.extend(steady_states(replications));
 
@@ -77,7 +99,10 @@ pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     let mut missed = missed(replications);
     missed.retain(|condition| spared.iter().all(|other| other.subject != condition.subject));
     found.extend(missed.into_iter().map(AssessedCondition::from));
-    found.extend(gaps(replications, &found));
+    for AssessedCondition { condition: known, .. } in &found {
+        gaps.retain(|gap| (gap.condition.kind, &gap.condition.subject) != (known.kind, &known.subject));
+    }
+    found.extend(gaps);
     for AssessedCondition { condition: known, .. } in &found {
         if known.kind == ConditionKind::NoEffect && known.verdict != Verdict::Pass {
             spared.retain(|condition| condition.subject != known.subject);
@@ -90,9 +115,24 @@ pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     found
 }
 
-/// Whether a condition that `count` of `all` replications have counts. An undecided one needs over a tenth of them.
-fn counts(verdict: Verdict, count: usize, all: usize) -> bool {
-    verdict != Verdict::Inconclusive || 10 * count > all
+/// Drops the undecided `findings`, unless over a tenth of `all` replications have one. They count together, because a
+/// random fault can raise the same doubt about another subject each time.
+fn without_rare_doubts<const N: usize>(
+    mut findings: [Vec<AssessedCondition>; N],
+    all: usize,
+) -> [Vec<AssessedCondition>; N] {
+    let is_doubt = |assessed: &AssessedCondition| {
+        assessed.condition.verdict == Verdict::Inconclusive && !assessed.occurrences.is_empty()
+    };
+
+    let doubts = findings.iter().flatten().filter(|assessed| is_doubt(assessed));
+    let doubtful: BTreeSet<usize> = doubts.flat_map(|assessed| assessed.occurrences.clone()).collect();
+    if 10 * doubtful.len() <= all {
+        for conditions in &mut findings {
+            conditions.retain(|assessed| !is_doubt(assessed));
+        }
+    }
+    findings
 }
 
 /// The clause ", in 2 of 5 replications". Empty for a single replication.
@@ -129,7 +169,7 @@ fn incidents(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     open.into_values().filter_map(|incidents| worst_incident(incidents, replications.len())).collect()
 }
 
-/// The condition for the `open` incidents of one subject in `all` replications, if it counts.
+/// The condition for the `open` incidents of one subject in `all` replications.
 fn worst_incident(mut open: Vec<(usize, &IncidentRecord)>, all: usize) -> Option<AssessedCondition> {
     let rank = |record: &IncidentRecord| (!record.is_allowed, record.ending, record.draw.is_none());
     let (example, worst) = *open.iter().rev().max_by_key(|(_, record)| rank(record))?;
@@ -137,16 +177,14 @@ fn worst_incident(mut open: Vec<(usize, &IncidentRecord)>, all: usize) -> Option
 
     open.retain(|(_, record)| incident(record).verdict == condition.verdict);
     let count = open.chunk_by(|a, b| a.0 == b.0).count();
-    if !counts(condition.verdict, count, all) {
-        return None;
-    }
 
     // The longest of many random incidents has no precedent yet. More replications can show one.
-    let is_outlier = count <= OUTLIERS_MAX && all < OUTLIER_REPLICATIONS;
+    let is_outlier = count <= OUTLIERS_MAX && all < MOST as usize;
     let is_certain = worst.draw.is_none() || all >= BUSY_PERIOD_REPLICATIONS && !is_outlier;
     condition.message += &in_replications(count, all);
     Some(AssessedCondition {
         is_certain,
+        occurrences: open.iter().map(|(index, _)| *index).collect(),
         ..AssessedCondition::seen_in(example, unless_allowed(worst.is_allowed, condition))
     })
 }
@@ -178,7 +216,7 @@ fn incident(incident: &IncidentRecord) -> Condition {
 }
 
 /// The hidden outages of any replication, unless a `known` incident of another replication has reported them.
-fn hidden_outages(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<AssessedCondition> {
+fn hidden_outages(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     let mut found: IndexMap<_, Vec<(usize, &HiddenOutage)>> = IndexMap::new();
     for (index, evidence) in replications.iter().enumerate() {
         for outage in &evidence.hidden_outages {
@@ -201,7 +239,7 @@ fn hidden_outages(replications: &[&Evidence], known: &[AssessedCondition]) -> Ve
         // In a steady system, a doubt that few replications raise comes from their random busy periods.
         let is_steady = *harm == Some(Harm::Requests) && replications.iter().all(|evidence| evidence.is_steady);
         let is_busy_period = is_steady && worst.missing.is_some();
-        if is_busy_period && 2 * count < replications.len() || !counts(worst.verdict(), count, replications.len()) {
+        if is_busy_period && 2 * count < replications.len() {
             return None;
         }
         if all.iter().all(|(_, outage)| outage.needs_time()) && are_late_draws(replications, is_affected) {
@@ -211,10 +249,9 @@ fn hidden_outages(replications: &[&Evidence], known: &[AssessedCondition]) -> Ve
         let mut condition = Condition::new(ConditionKind::Unrecovered, subject, worst.verdict(), message, help);
         condition.harm = *harm;
         let condition = unless_allowed(worst.is_allowed, condition);
-        let covers = |own: &Condition| own.is_like(&condition) && own.verdict.worse(condition.verdict) == own.verdict;
-        let is_known = known.iter().any(|assessed| covers(&assessed.condition));
+        let occurrences = all.iter().map(|(index, _)| *index).collect();
         let is_certain = !is_busy_period || replications.len() >= BUSY_PERIOD_REPLICATIONS;
-        (!is_known).then(|| AssessedCondition { is_certain, ..AssessedCondition::seen_in(example, condition) })
+        Some(AssessedCondition { is_certain, occurrences, ..AssessedCondition::seen_in(example, condition) })
     };
     found.into_values().filter_map(condition).collect()
 }
@@ -266,6 +303,7 @@ fn overload(indices: &[usize], samples: &[&PileUp]) -> Option<AssessedCondition>
         margin: (1.0 - excess / noise).min(-f64::MIN_POSITIVE),
         is_certain,
         is_early: samples.len() < FEWEST as usize,
+        occurrences: Vec::new(),
         example: samples.iter().position(|sample| 2.0 * sample.excess >= excess).map(|position| indices[position]),
     })
 }
@@ -320,15 +358,18 @@ fn missed(replications: &[&Evidence]) -> Vec<Condition> {
     let always = replications[0].missed.iter().filter(|own| counts[&(&*own.kind, &*own.name)] == replications.len());
     let conditions = always.map(|missed| {
         let message = format!("the {} {} hit nothing: {}", missed.kind, missed.name, missed.reason.explanation());
-        let help = missed.reason.remedy().to_owned();
+        let mut help = missed.reason.remedy().to_owned();
+        if is_random(replications[0], &missed.name) {
+            help += "; it is random, so more replications can also help";
+        }
         let condition = Condition::new(ConditionKind::NoEffect, &missed.name, Verdict::Inconclusive, message, help);
         unless_allowed(missed.is_allowed, condition)
     });
     conditions.collect()
 }
 
-/// The gaps that the replications exposed. A fault that is `known` to have hit nothing is not listed again.
-fn gaps(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<AssessedCondition> {
+/// The gaps that the replications exposed.
+fn gaps(replications: &[&Evidence]) -> Vec<AssessedCondition> {
     // For each gap: its first record, and the indices of the replications that have it.
     let mut found = IndexMap::new();
     for (index, evidence) in replications.iter().enumerate() {
@@ -336,7 +377,6 @@ fn gaps(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<Assessed
             found.entry((gap.kind, &gap.subject)).or_insert((gap, BTreeSet::new())).1.insert(index);
         }
     }
-    found.retain(|_, (_, indices)| counts(Verdict::Inconclusive, indices.len(), replications.len()));
     if are_late_draws(replications, |evidence| evidence.gaps.iter().any(|gap| gap.subject == TOO_SHORT)) {
         found.retain(|_, (gap, _)| gap.subject != TOO_SHORT);
     }
@@ -345,15 +385,17 @@ fn gaps(replications: &[&Evidence], known: &[AssessedCondition]) -> Vec<Assessed
     for gap in &untested_stages {
         found.entry((gap.kind, &gap.subject)).or_insert((gap, BTreeSet::new()));
     }
-    for AssessedCondition { condition, .. } in known {
-        found.shift_remove(&(condition.kind, &condition.subject));
-    }
 
     let conditions = found.into_values().map(|(gap, indices)| {
         let mut condition =
             Condition::new(gap.kind, &gap.subject, Verdict::Inconclusive, gap.message.clone(), gap.help.clone());
         condition.service.clone_from(&gap.service);
-        AssessedCondition { example: indices.first().copied(), ..unless_allowed(gap.is_allowed, condition).into() }
+        let occurrences = Vec::from_iter(indices);
+        AssessedCondition {
+            example: occurrences.first().copied(),
+            occurrences,
+            ..unless_allowed(gap.is_allowed, condition).into()
+        }
     });
     conditions.collect()
 }

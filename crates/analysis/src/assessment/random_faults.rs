@@ -127,6 +127,11 @@ pub(super) fn has_random_harm(evidence: &Evidence) -> bool {
     evidence.random_faults.iter().any(|fault| fault.last_at.is_some() || has_choice(fault))
 }
 
+/// Whether chance has a part in the fault called `name`.
+pub(super) fn is_random(evidence: &Evidence, name: &str) -> bool {
+    evidence.random_faults.iter().any(|fault| fault.name == name)
+}
+
 /// A condition for each fault that has spared a kind of victim in all `replications`.
 pub(super) fn spared_victims(replications: &[&Evidence]) -> Vec<Condition> {
     let mut faults = IndexMap::<&str, (usize, IndexMap<&str, Hits>)>::new();

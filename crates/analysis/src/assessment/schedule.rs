@@ -16,7 +16,7 @@ const TEST_BUDGET: u64 = 10 * SECOND;
 /// An interval over fewer replications than this cannot end a sample, and `test` runs at least this many.
 pub(super) const FEWEST: u32 = 4;
 /// A budget buys at most this many replications.
-const MOST: u32 = 200;
+pub(super) const MOST: u32 = 200;
 /// An undecided test continues to this many replications, unless it has another cap.
 const DEFAULT_CAP: u32 = 1_000;
 /// The first sample size after the stated one at which the results are assessed. Four replications too often all have

@@ -283,11 +283,14 @@ impl<'a> Replications<'a> {
     /// The results to show beside the verdict of `assessment`, given those of the `stated` replications.
     ///
     /// Their incidents, series and tables are those of one replication: one that shows why the verdict is not a pass,
-    /// or else one with an incident. If it is not a stated one, their metrics are its own too.
+    /// or else one with an incident, if a stated one or over a tenth of all have any. If it is not a stated one, their
+    /// metrics are its own too.
     pub(crate) fn explanation(&self, stated: &Results, assessment: &Assessment) -> Results {
         let first = self.first();
         let listed = self.worst().map_or(first.index, |worst| worst.index);
-        let wanted = assessment.example().unwrap_or(listed);
+        let troubled = Vec::from_iter((0..).zip(&self.evidence).filter(|(_, evidence)| !evidence.incidents.is_empty()));
+        let is_common = self.worst().is_none() && 10 * troubled.len() > self.evidence.len();
+        let wanted = assessment.example().unwrap_or(if is_common { troubled[0].0 } else { listed });
 
         let replayed = (wanted != first.index && !self.is_interrupted).then(|| self.simulate(wanted, true, &|_, _| {}));
         let replayed = replayed.filter(|finished| finished.is_complete).map(|finished| self.measure(wanted, finished));
@@ -301,7 +304,7 @@ impl<'a> Replications<'a> {
         };
 
         results.digest = stated.digest;
-        results.troubled = self.evidence.iter().filter(|evidence| !evidence.incidents.is_empty()).count() as u32;
+        results.troubled = troubled.len() as u32;
         results.set_sample(Sample {
             replications: assessment.replications(),
             described: described.index,

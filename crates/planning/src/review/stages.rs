@@ -432,7 +432,8 @@ impl<'a> ReviewStages<'a> {
         let mut doubts = Vec::from_iter(doubts.map(|own| format!("In the new version, {}.", own.describe())));
         if is_as_written && assessment.has_criteria() {
             let checks = assessment.checks().iter().filter(|own| !own.is_acceptable());
-            let checks = checks.map(|own| format!("{} is not met", check_name(own)));
+            let all = assessment.replications();
+            let checks = checks.map(|own| format!("{} is not met in {} of {all} runs", check_name(own), own.misses));
             let reason = checks.chain(assessment.objections().map(|(own, ..)| own.message.clone())).next();
             doubts.extend(reason.map(|reason| format!("The new version does not pass as written: {reason}.")));
         }

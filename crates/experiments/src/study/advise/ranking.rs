@@ -104,17 +104,20 @@ impl CandidateSearch<'_> {
         Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
     }
 
-    /// Confirms each acceptable change in `points` with the sample of a run, as far as the budget allows.
+    /// Confirms the acceptable changes in `points` with the sample of a run. The first that holds is the answer, so only
+    /// the later ones are limited by the number of runs.
     fn decide(&mut self, points: &[usize]) -> io::Result<()> {
+        let mut has_answer = false;
         for &point in points {
-            loop {
-                let assessment = self.runner.assess(point, usize::MAX);
-                let Some(more) = Schedule::of_run(None).next(&assessment) else { break };
-                let is_affordable = self.runner.missing(&[point], more) <= self.left();
-                if !(assessment.is_acceptable() && is_affordable && self.runner.extend(&[point], more)?) {
-                    break;
-                }
+            let mut assessment = self.runner.assess(point, usize::MAX);
+            while assessment.is_acceptable()
+                && let Some(more) = Schedule::of_run(None).next(&assessment)
+                && (!has_answer || self.runner.missing(&[point], more) <= self.left())
+                && self.runner.extend(&[point], more)?
+            {
+                assessment = self.runner.assess(point, usize::MAX);
             }
+            has_answer |= assessment.is_acceptable();
         }
         Ok(())
     }

@@ -38,7 +38,7 @@ pub fn file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> Stri
 }
 
 /// Like [`file_diff`], but safe to show. `git apply --unidiff-zero` takes it, unless a part of a line is hidden.
-/// A plain `git apply` refuses it.
+/// A plain `git apply` refuses it, if `with_guard` finds a line for that.
 #[doc(hidden)]
 pub fn redacted_file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> String {
     let old_text = old.unwrap_or_default();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use gameday_spec::text::Source;
 use sim_core::SimDuration;
-use sim_core::results::{Results, Verdict};
+use sim_core::results::Results;
 
 use super::{assert_near, value};
 use crate::support::simulate;
