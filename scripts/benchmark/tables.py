@@ -17,6 +17,8 @@ from builds import build, build_baseline
 from process import Command, Usage, instructions, medians, run, side_by_side
 from systems import System
 
+# A table about the cost of one simulation must not let the budget of `run` fill the time.
+ONCE: Command = ["--reps", "1"]
 UNHURRIED = ["--budget", "10h"]
 
 
@@ -102,7 +104,7 @@ def overhead(setup: Setup) -> None:
 
     large, pods, quiet = System(services=1_000), System(pods=300, duration="10min"), System(duration="10h", rate=1)
     cases: list[tuple[str, Command, System]] = [
-        ("The report of 1,000 services", [setup.build, "run", large.write(setup.scratch)], large),
+        ("The report of 1,000 services", [setup.build, "run", large.write(setup.scratch), *ONCE], large),
         ("Three alert rules on 3,000 pods", alone(replace(pods, has_alerts=True)), pods),
         ("Ten SLOs over ten quiet hours", alone(replace(quiet, has_slos=True)), quiet),
     ]
@@ -127,6 +129,8 @@ def answers(setup: Setup) -> None:
     every = setup.write("all.yaml", old.read_text().replace("{cpu: '1',", "{cpu: '2',"))
     cases: list[tuple[str, Command]] = [
         ("`run` of the shop, with its report", ["run", systems.SHOP]),
+        ("1,000 replications of the shop", ["run", systems.SHOP, "--reps", "1000"]),
+        ("`test` of the shop with random crashes", ["test", systems.HERE / "shop-crashes.ron"]),
         ("`capacity` of the shop", ["capacity", systems.SHOP, *UNHURRIED]),
         ("`capacity --for 8x`", ["capacity", systems.SHOP, "--for", "8x", *UNHURRIED]),
         ("`review`, one of 30 services changed", ["review", old, one, *UNHURRIED]),
@@ -150,7 +154,7 @@ def availability(setup: Setup) -> None:
         "The same, ±15% for each workload's SLO": shop,
         "A year of 1,000 servers, ±15%": ["availability", folder / "fleet-year.ron", "--ci-width", "15%"],
         "Five Raft members, ±10%": ["availability", *raft, "--ci-width", "10%"],
-        "`run` of an idle year of 1,000 servers": ["run", folder / "fleet-year.ron", *idle],
+        "`run` of an idle year of 1,000 servers": ["run", folder / "fleet-year.ron", *idle, *ONCE],
     }
 
     usages = side_by_side([[setup.build, *arguments] for arguments in work.values()], setup.rounds)
@@ -162,7 +166,7 @@ def availability(setup: Setup) -> None:
 def custom(setup: Setup) -> None:
     header("Instructions", "With it", "Without", "Ratio")
     black_friday = setup.write("friday.ron", systems.black_friday())
-    command: Command = [setup.build, "run", black_friday, "--no-report", "--duration", "7min", "--set"]
+    command: Command = [setup.build, "run", black_friday, *ONCE, "--no-report", "--duration", "7min", "--set"]
     fault = 'faults=[(what: Slow(1.1), target: (service: "cart"), when: {})]'
     plain = instructions([*command, fault.format('At("1min")')])
     for name, settings in [
@@ -212,7 +216,7 @@ def cluster_dump(setup: Setup) -> None:
         dump = cluster_dumps.dump(setup.scratch / f"dump{nodes}.json", nodes)
         scenario = setup.scratch / f"dump{nodes}.ron"
         imported, _ = run([setup.build, "import", dump, "--out", scenario])
-        drained, _ = run([setup.build, "run", scenario, "--no-report", "--set", drain])
+        drained, _ = run([setup.build, "run", scenario, *ONCE, "--no-report", "--set", drain])
         ratio = (imported.seconds + drained.seconds) / world_cup.seconds
         row(f"{nodes:,}", f"{nodes * cluster_dumps.PODS_PER_NODE:,}", imported, drained, f"{ratio:.1f}")
 
@@ -234,7 +238,7 @@ def scripts(setup: Setup) -> None:
         ("Power of two choices in Black Friday", black_friday, "services.shop.balancer", [two, "PowerOfChoices"]),
         (
             "Power of two choices in `fleet`",
-            [setup.build, "run", fleet, "--no-report", "--set"],
+            [setup.build, "run", fleet, *ONCE, "--no-report", "--set"],
             "services.site.balancer",
             [two, "PowerOfChoices"],
         ),
@@ -284,7 +288,8 @@ def growth(setup: Setup) -> None:
         ("import", "`--into` 50 services", lambda n: [log, "--into", of(System(services=50 * n, is_guessed=True))]),
     ]
     for verb, name, arguments in cases:
-        row(f"`{verb}`", name, *growth_of(setup, [[setup.build, verb, *arguments(factor)] for factor in (1, 10)]))
+        command: Command = [setup.build, verb, *(ONCE if verb == "run" else [])]
+        row(f"`{verb}`", name, *growth_of(setup, [[*command, *arguments(factor)] for factor in (1, 10)]))
     played = [of(System(services=100 * factor, rate=50 * factor)) for factor in (1, 10)]
     usages = [[sessions.play(setup.build, scenario)[0] for scenario in played] for _ in range(setup.rounds)]
     row("`play`", "100 services", *ratios(*medians(usages)))

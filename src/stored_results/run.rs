@@ -107,7 +107,7 @@ impl RecordedRun {
     /// The recorded checks and conditions, from `summary.json`, with the metrics of the first `count` replications.
     ///
     /// The verdict of a run can rest on a larger sample. Beside a variant that `is_simulated` only `count` times, the
-    /// stored replications are judged instead, and a worse verdict of the sample leaves the comparison undecided.
+    /// stored replications are judged instead.
     pub(crate) fn observed(&self, count: u32, is_simulated: bool) -> anyhow::Result<Observed> {
         let path = self.folder.join("summary.json");
         let check = |entry: &serde_json::Value| {
@@ -128,17 +128,7 @@ impl RecordedRun {
         let summary = super::read_json(&path)?;
         let sample = summary["sample"]["replications"].as_u64().unwrap_or(0);
         if is_simulated && sample > self.replications.into() && !self.cells.is_empty() {
-            let mut observed = Observed::of_records(self.cells.iter().take(count as usize).cloned().collect());
-            let verdict = summary["verdict"].as_str().unwrap_or_default();
-            if verdict != "pass"
-                && observed.assessment.as_ref().is_some_and(|stored| stored.verdict().label() != verdict)
-            {
-                let message = format!("the verdict of its run over {sample} replications was `{verdict}`");
-                let help = format!("compare the scenario files with --reps {sample}");
-                let condition = Condition::new(ConditionKind::Chance, "", Verdict::Inconclusive, message, help);
-                observed.conditions.get_or_insert_default().push(condition);
-            }
-            return Ok(observed);
+            return Ok(Observed::of_records(self.cells.iter().take(count as usize).cloned().collect()));
         }
 
         let checks: Option<_> = summary["checks"].as_array().into_iter().flatten().map(check).collect();
@@ -147,6 +137,22 @@ impl RecordedRun {
         let mut observed = Observed::new(checks.with_context(damaged)?, cells);
         observed.conditions = serde_json::from_value(summary["conditions"].clone()).with_context(damaged)?;
         Ok(observed)
+    }
+
+    /// The doubt that remains if the run did not pass on its whole sample, but the fewer replications that a comparison
+    /// has `observed` do not show that.
+    pub(crate) fn doubt(&self, observed: &Observed) -> anyhow::Result<Option<Condition>> {
+        let Some(compared) = &observed.assessment else { return Ok(None) };
+        let summary = super::read_json(&self.folder.join("summary.json"))?;
+        let sample = summary["sample"]["replications"].as_u64().unwrap_or(0);
+        let verdict = summary["verdict"].as_str().unwrap_or_default();
+        if sample <= compared.replications().into() || ["pass", compared.verdict().label()].contains(&verdict) {
+            return Ok(None);
+        }
+
+        let message = format!("the verdict of its run over {sample} replications was `{verdict}`");
+        let help = format!("compare with --reps {sample}");
+        Ok(Some(Condition::new(ConditionKind::Chance, "", Verdict::Inconclusive, message, help)))
     }
 
     /// The means and intervals of `metrics`, from `summary.csv`.

@@ -70,7 +70,7 @@ fn tests_and_comparisons_judge_by_the_estimate() {
     scratch.expect(0, "compare one.ron api.ron --over 1y --reps 2 --fail-on-regression 200%");
 
     scratch.replace("api.ron", "expect: [", r#"expect: [(metric: "p99", below: "1s"), "#);
-    assert!(scratch.expect(99, "test api.ron --over 1y").contains("estimate_over"));
+    assert!(scratch.expect(99, "test api.ron --over 1y").contains("not estimated"));
 }
 
 #[test]

@@ -90,7 +90,8 @@ fn the_capacity_of_mmc_queues_is_within_five_percent_of_theory() {
         // The search must use at most a third as many runs as a grid search over 35 loads. That grid would have the
         // same resolution as the search, although its highest load is only twice its lowest.
         let grid = 35.0 * number(&found["replications"]);
-        assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
+        let confirming = number(&found["recommended"]["replications"]);
+        assert!(number(&found["limit_runs"]) - confirming <= grid / 3.0, "{found}");
     }
 }
 

@@ -264,10 +264,14 @@ impl<'a> Recordings<'a> {
         let minimums = resilience_score_check::minimums(&prepared.configurations);
         let judge = |index: usize| -> anyhow::Result<Option<Observed>> {
             let Some(mut observed) = observe(index)? else { return Ok(None) };
+            let recording = self.folders.get(&index);
+            if let Some(doubt) = recording.map(|recording| recording.run.doubt(&observed)).transpose()?.flatten() {
+                observed.conditions.get_or_insert_default().push(doubt);
+            }
             if minimums.is_empty() {
                 return Ok(Some(observed));
             }
-            let recording = self.folders.get(&index);
+
             let mut score = recording.map(|recording| recording.run.resilience_score()).transpose()?.flatten();
             if score.is_none() && recording.is_none_or(|recording| recording.missing_data.is_none()) {
                 if recording.is_some() {

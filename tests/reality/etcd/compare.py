@@ -72,7 +72,7 @@ def scenario(schedule: Schedule, baseline: list[Run]) -> str:
 
 def simulate(gameday: Path, file: Path, seed: int) -> Run:
     out = file.with_name(f"{file.stem}-{seed}")
-    command = [str(gameday), "run", str(file), "--seed", str(seed), "--no-report", "--out", str(out)]
+    command = [str(gameday), "run", str(file), "--seed", str(seed), "--reps", "1", "--no-report", "--out", str(out)]
     process = subprocess.run(command, capture_output=True, text=True, check=False)
     if not (out / "summary.csv").exists():
         sys.exit(f"{file.name}, seed {seed}: {process.stderr}")

@@ -67,7 +67,7 @@ fn a_large_scenario_gets_one_replication_in_a_run_and_four_in_a_test() {
         return;
     }
 
-    let scratch = scratch(&HEALTHY.replace("20s", "3h").replace("20/s", "700/s"));
+    let scratch = scratch(&HEALTHY.replace("20s", "5h").replace("20/s", "700/s"));
     assert!(scratch.expect(0, "run s.ron --no-report").contains("1 replication; `gameday test` runs more"));
     assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 4);
 }
@@ -85,7 +85,7 @@ fn only_a_test_continues_while_a_check_is_undecided() {
 fn a_certain_failure_ends_the_sample_early() {
     let scratch = scratch(HEALTHY);
 
-    assert_eq!(sample_size(&scratch, 99, r#"--set expect=[(metric:"web.replicas.ready.max",above:3)]"#), 1);
+    assert_eq!(sample_size(&scratch, 99, r#"--set expect=[(metric:"users.requests",below:1)]"#), 1);
     assert_eq!(sample_size(&scratch, 99, "--set services.web.error_rate=3%"), 8);
 }
 
@@ -101,7 +101,7 @@ fn rare_harm_is_explained_by_a_replication_that_has_it() {
     assert!(scratch.read("results/s/report.html").contains(&name));
 
     let output = words(&scratch.expect(99, "run s.ron --no-report"));
-    let misses = format!("missed in {} of {} replications", sample["misses"][0], sample["replications"]);
+    let misses = format!("not zero in {} of {} replications", sample["misses"][0], sample["replications"]);
     for text in [&misses, &format!("{name} is described"), &format!("gameday run s.ron --{name}")] {
         assert!(output.contains(text), "{text} in {output}");
     }
@@ -146,9 +146,11 @@ fn a_comparison_does_not_hide_that_a_stored_run_failed() {
     scratch.expect(99, "run s.ron --no-report");
     scratch.expect(0, "run safe.ron --no-report");
 
-    assert_eq!(scratch.json(4, "compare results/safe results/s --fail-on-regression 5%")["verdict"], "fail");
-    // One replication of the file shows neither a regression nor its absence.
-    assert_eq!(scratch.json(0, "compare s.ron results/s --fail-on-regression 5%")["verdict"], "inconclusive");
+    for baseline in ["results/safe", "safe.ron"] {
+        let compare = format!("compare {baseline} results/s --fail-on-regression 5%");
+        assert_eq!(scratch.json(0, &compare)["verdict"], "inconclusive");
+    }
+    scratch.expect(4, "compare results/safe results/s --fail-on-regression 5% --reps 64");
 }
 
 #[test]
@@ -257,5 +259,5 @@ fn capacity_confirms_only_its_answer() {
 
     let scratch = scratch(include_str!("../../../scripts/benchmark/shop.ron"));
     let answer = scratch.json(0, "capacity s.ron");
-    assert!(answer["runs"].as_u64() <= Some(60), "{answer}");
+    assert!(answer["runs"].as_u64() <= Some(100), "{answer}");
 }

@@ -143,14 +143,18 @@ pub fn assess(replications: &[&Evidence]) -> Assessment {
 /// Assesses replications with the values that their scenario has, whatever its unknowns.
 fn assess_estimates(replications: &[&Evidence]) -> Assessment {
     let checks = checks::assess(replications);
-    let found = conditions::assess(replications);
+    let mut found = conditions::assess(replications);
+    let has_final_failure =
+        checks.iter().any(|check| check.is_final_failure) || found.iter().any(|assessed| assessed.is_final_failure());
+    if has_final_failure {
+        // The sample ends here, and no other victim could change its verdict.
+        found.retain(|assessed| assessed.condition.kind != condition::ConditionKind::Chance);
+    }
 
     let unmet = || found.iter().filter(|assessed| assessed.condition.verdict != Verdict::Pass);
     let objections = unmet().filter(|assessed| !assessed.condition.kind.concerns_scenario());
     let objections = objections.map(|assessed| (assessed.margin, assessed.is_certain)).collect();
     let example = unmet().find_map(|assessed| Some((assessed.condition.verdict, assessed.example? as u32)));
-    let has_final_failure =
-        checks.iter().any(|check| check.is_final_failure) || found.iter().any(|assessed| assessed.is_final_failure());
 
     let conditions: Vec<Condition> = found.into_iter().map(|assessed| assessed.condition).collect();
     let results: Vec<Check> = checks.iter().map(|assessed| assessed.check.clone()).collect();
