@@ -211,6 +211,12 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let assessed = StudyAssessment::new(plan, &samples, &results);
     let mut ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
     ranking.baseline = Some(0);
+    // A stored run can have failed on a larger sample than the replications that are ranked.
+    for (verdict, Observed { checks, conditions, .. }) in ranking.verdicts.iter_mut().zip(&observed) {
+        if let (Some(ranked @ results::Verdict::Pass), Some(conditions)) = (verdict, conditions) {
+            *ranked = sim_core::condition::verdict(checks, conditions);
+        }
+    }
     let mut answer = if is_choice(args, &ranking) {
         answer::choice(&ranking, &gate)
     } else {

@@ -110,28 +110,28 @@ fn stored_runs_are_reused_only_while_every_input_is_unchanged() {
 #[test]
 fn a_snapshot_shows_verdicts_first_and_only_what_exceeds_the_tolerance() {
     let scratch = project("snapshots");
-    scratch.expect(0, "test --update");
+    scratch.expect(0, "test --update --cap 16");
     insta::assert_snapshot!(scratch.read("snapshots/days@a@slow.test.snap"));
     scratch.replace("web.ron", r#"mean: "20ms""#, r#"mean: "20.4ms""#);
-    scratch.expect(0, "test");
-    assert!(scratch.expect(4, "test --tolerance 1%").contains("accept them with `gameday test --update`"));
+    scratch.expect(0, "test --cap 16");
+    assert!(scratch.expect(4, "test --tolerance 1% --cap 16").contains("accept them with `gameday test --update`"));
     scratch.replace("web.ron", "20.4ms", "30ms");
     scratch.replace("web.ron", "99%", "9%");
-    insta::assert_snapshot!(scratch.expect(4, "test --quiet --filter a::calm"));
-    scratch.expect(0, "test --update");
+    insta::assert_snapshot!(scratch.expect(4, "test --quiet --filter a::calm --cap 16"));
+    scratch.expect(0, "test --update --cap 16");
     scratch.replace("days.ron", r#""calm""#, r#""quiet""#);
-    let output = scratch.expect(4, "test");
+    let output = scratch.expect(4, "test --cap 16");
     assert!(
         output.contains("no snapshot at snapshots/days@a@quiet") && output.contains("belongs to no test"),
         "{output}"
     );
-    scratch.expect(0, "test --update");
-    scratch.expect(0, "test");
+    scratch.expect(0, "test --update --cap 16");
+    scratch.expect(0, "test --cap 16");
     scratch.replace("days.ron", "extends:", "extends");
-    scratch.expect(3, "test --update");
+    scratch.expect(3, "test --update --cap 16");
     assert_eq!(scratch.files("snapshots").len(), 4);
     std::fs::remove_file(scratch.0.join("days.ron")).unwrap();
-    assert!(scratch.expect(4, "test").contains("4 with a changed snapshot"));
+    assert!(scratch.expect(4, "test --cap 16").contains("4 with a changed snapshot"));
 }
 
 #[test]

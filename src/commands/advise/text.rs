@@ -115,7 +115,9 @@ pub(super) fn achievements(recommendation: &Recommendation) -> Vec<String> {
             (Some(true), Some(true)) => Some("The top change meets the SLO and all checks."),
             (Some(true), _) => Some("The top change meets the SLO, but not all checks."),
             (None, Some(true)) => Some("The top change meets all checks. The scenario has no SLO."),
-            (None, None) => Some("The scenario has no SLO or other check to verify the top change against."),
+            (None, None) => {
+                Some("The scenario has no SLO or other entry in `expect` to verify the top change against.")
+            }
             _ => None,
         }
         .map(str::to_owned),

@@ -202,6 +202,16 @@ fn a_study_states_its_bound_and_the_test_of_its_winner() {
 }
 
 #[test]
+fn advice_explains_a_rare_failure_instead_of_a_common_incident() {
+    let fields = r#"faults: [(what: Errors("50%"), target: (service: "web"), when: At("5s"), lasts: "5s")],
+        expect: [(metric: "users.failed.timeout", below: 1)]"#;
+    let scratch = scratch(&RARE_STALL.replace(r#"expect: [(metric: "users.failed", below: 1)]"#, fields));
+
+    scratch.expect(0, "run s.ron --no-report --reps 1 --fail-on-inconclusive");
+    assert!(words(&scratch.expect(0, "advise s.ron --runs 10")).contains("web is saturated"));
+}
+
+#[test]
 fn a_review_sees_rare_harm_in_the_scenario_as_written() {
     let scratch = scratch(RARE_STALL);
     scratch.write("old.ron", &RARE_STALL.replace(r#"Constant("10s")"#, r#"Constant("6ms")"#));

@@ -62,16 +62,26 @@ pub(super) fn assess(replications: &[&Evidence]) -> Vec<AssessedCheck> {
 }
 
 /// The first replication that misses the limit of the check `index` about as far as all do, whose margin is `margin`.
-/// If none misses it that far, the worst one that misses it.
+/// If none misses it that far, the worst one that misses it, or else the first that has no value.
 fn example(replications: &[&Evidence], index: usize, margin: Option<f64>) -> Option<u32> {
     let enough = TYPICAL_MISS * margin.filter(|margin| *margin < 0.0).unwrap_or(f64::NEG_INFINITY);
 
-    let misses = (0..).zip(replications).filter_map(|(replication, evidence)| {
-        let CheckSample { rule, observation, .. } = evidence.checks.get(index)?;
-        let value = observation.value().filter(|value| rule.is_missed_by(*value))?;
-        Some((replication, rule.margin(value)?.max(enough)))
-    });
-    misses.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(replication, _)| replication)
+    let samples =
+        || (0..).zip(replications).filter_map(|(number, evidence)| Some((number, evidence.checks.get(index)?)));
+
+    let misses =
+        samples().filter(|(_, sample)| is_miss(sample)).map(|(number, CheckSample { rule, observation, .. })| {
+            let margin = observation.value().and_then(|value| rule.margin(value)).filter(|margin| *margin <= 0.0);
+            (number, margin.unwrap_or(f64::NEG_INFINITY).max(enough))
+        });
+    let unmeasured = samples().find(|(_, sample)| sample.observation.value().is_none()).map(|(number, _)| number);
+    misses.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(number, _)| number).or(unmeasured)
+}
+
+/// Whether a replication misses the check by itself.
+fn is_miss(sample: &CheckSample) -> bool {
+    sample.observation.value().is_some_and(|value| sample.rule.is_missed_by(value))
+        || sample.alerts.as_ref().is_some_and(AlertSample::is_failure)
 }
 
 /// A failed check for each consensus group that violated a guarantee. These are too serious to need an `expect` entry.
@@ -139,6 +149,11 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance) -> AssessedChe
     let estimate = found.map(|found| found.estimate).filter(|_| objection.is_none());
     let survivors = survivors(samples).filter(|_| verdict != Verdict::Fail);
     let survivor_margin = survivors.as_ref().map(|(margin, _)| *margin);
+    let all_misses = samples.iter().filter(|sample| is_miss(sample)).count();
+    let objection = objection.map(|(verdict, reason)| match verdict {
+        Verdict::Fail => (verdict, reason + &super::conditions::in_replications(all_misses, samples.len())),
+        _ => (verdict, reason),
+    });
     let (verdict, reason) =
         objection.or(survivors.map(|(_, reason)| (Verdict::Fail, reason))).unwrap_or((verdict, reason));
 
@@ -167,7 +182,7 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance) -> AssessedChe
         margin: survivor_margin.or(margin),
         is_certain,
         expects_harm: rule.expects_harm,
-        misses: misses as u32,
+        misses: all_misses as u32,
         example: None,
         is_final_failure: is_broken || verdict == Verdict::Fail && is_certain && samples.len() >= FEWEST as usize,
     }

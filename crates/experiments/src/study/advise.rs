@@ -29,7 +29,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::Schedule;
-use gameday_analysis::report::{Report, report};
+use gameday_analysis::report::{SampledReport, Sampling, sample};
 use gameday_analysis::run::Run;
 use gameday_spec::Loaded;
 use gameday_spec::schema::Scenario;
@@ -92,10 +92,9 @@ impl Request {
         if extra > 0 && !runner.extend(&[0], own)? {
             return Ok(None);
         }
-        // That there is nothing to fix is an answer too, so it needs the sample of a run.
+        // That the baseline passes is an answer too, so it needs the sample of a run.
         let mut baseline = runner.assess(0, usize::MAX);
-        while criteria.first_incident(&runner).is_none()
-            && baseline.is_acceptable()
+        while baseline.is_acceptable()
             && let Some(more) = Schedule::of_run(None).next(&baseline)
         {
             extra += runner.missing(&[0], more);
@@ -105,13 +104,15 @@ impl Request {
             baseline = runner.assess(0, usize::MAX);
         }
         // A candidate can only be judged on replications that include the harm.
-        let of_check = baseline.example().map_or(own, |replication| own.max(replication + 1));
-        let needed = criteria.first_incident(&runner).map_or(of_check, |replication| replication + 1);
+        let of_incident = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
+        let of_failure =
+            baseline.example().filter(|_| !baseline.is_acceptable()).map_or(0, |replication| replication + 1);
+        let needed = of_incident.max(of_failure);
         if needed > own {
             each = each.max(needed);
         }
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
-        let Some(Run { results: mut baseline, overload, .. }) = diagnosis.map(|report| report.run) else {
+        let Some(SampledReport { explanation: mut baseline, run: Run { overload, .. }, .. }) = diagnosis else {
             return Ok(None);
         };
         if overload.is_none() {
@@ -175,8 +176,9 @@ impl CandidateSearch<'_> {
 }
 
 /// Runs a scenario's first replications with full results, which the diagnosis needs. `None` if the run was stopped.
-fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<Report> {
+fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<SampledReport> {
     let loaded = Loaded { scenario: Scenario { replications, ..loaded.scenario.clone() }, ..loaded.clone() };
-    let report = (!stop.load(Ordering::Relaxed)).then(|| report(&loaded, &(), stop))?;
+    let sampling = Sampling { schedule: Schedule::EXACT, are_stated: true, keep: &|_, _| {} };
+    let report = (!stop.load(Ordering::Relaxed)).then(|| sample(&loaded, sampling, &(), stop))?;
     (!report.run.interrupted || !stop.load(Ordering::Relaxed)).then_some(report)
 }

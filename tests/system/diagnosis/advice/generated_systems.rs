@@ -43,8 +43,12 @@ fn damage(before: &Results, after: &Results) -> Vec<String> {
         .collect()
 }
 
+/// Whether no SLO fails, and the measured value of each meets its target.
 fn meets_slo(results: &Results) -> bool {
-    results.checks.iter().all(|check| check.slo().is_none() || check.verdict != Verdict::Fail)
+    results.checks.iter().filter(|check| check.slo().is_some()).all(|check| {
+        let target: f64 = check.demand.trim_start_matches("at least ").trim_end_matches('%').parse().unwrap();
+        check.verdict != Verdict::Fail && check.value.is_none_or(|value| value >= target)
+    })
 }
 
 /// Tries every candidate change at the true root cause, and returns one that is safe and restores the SLO, if there is

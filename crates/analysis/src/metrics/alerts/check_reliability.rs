@@ -64,6 +64,11 @@ impl AlertSample {
         Some(AlertSample { objection: None, blind_spot: blind_spot(metric, &run), firings })
     }
 
+    /// Whether this replication fails the check whatever its value, for example because an incident never paged.
+    pub(crate) fn is_failure(&self) -> bool {
+        matches!(self.objection, Some((Verdict::Fail, _)))
+    }
+
     /// Looks for a reason why the check must not pass, even if its value meets the limits. Returns the verdict to use
     /// instead, and the reason. `values` has one entry per replication that reported the metric.
     pub(crate) fn objection(
