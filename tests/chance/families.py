@@ -202,9 +202,53 @@ def monkey(r, rate):
         ZONES + f'faults: [(what: Crash, when: Monkey(level: {r.choice([0.05, 0.1])}, every: "15s", until: "50s"))],', seconds=120)
 
 
+def lock_convoy(r, rate):
+    """A rare, long transaction holds the lock that every request needs."""
+    hold = f'Mixture([({rate * r.choice([200, 400, 800])}, Constant("3ms")), (1, Uniform(low: "3s", high: "12s"))])'
+    return system(
+        front(f'Use(of: "row", steps: [Sleep({hold})])'),
+        'components: { "row": Lock(timeout: "1s") }, allow: [Harm("requests")],', seconds=60)
+
+
+def cached_error(r, rate):
+    """A cache keeps a rare error of its origin, and the key may be a popular one."""
+    return system(
+        front(f'Use(of: "pages", steps: [{CALL}])') + back(2, 10, f'error_rate: "{r.choice([0.5, 1])}%",'),
+        f'components: {{ "pages": Cache(shared: true, ttl: "5s", negative_ttl: "{r.randint(20, 30)}s") }},'
+        'allow: [Harm("requests")],', load=f"keys: Zipf(keys: 50, exponent: {r.choice([1.5, 2.0])}),", seconds=60)
+
+
+def bursts(r, rate):
+    """A rare burst of arrivals, of random length, overflows a short queue."""
+    phases = f'(factor: "100%", mean: "{r.choice([150, 300, 600])}s"), (factor: "600%", mean: "{r.randint(3, 6)}s")'
+    return system(
+        f'"web": (workers: 1, queue: 10, endpoints: {{ "get": [{work(round(350 / rate))}] }}),',
+        'allow: [Harm("requests")],', load=f"arrivals: Bursty(phases: [{phases}]),", seconds=60)
+
+
+def pool_deadlock(r, rate):
+    """Each request takes a second connection, so a chance cluster of arrivals deadlocks the pool."""
+    inner = 'Use(of: "pool", steps: [Call(to: "db/get")])'
+    return system(
+        front(f'Use(of: "pool", steps: [Sleep("{1000 * r.uniform(0.17, 0.25) / rate:.1f}ms"), {inner}])', replicas=1)
+        + back(1, 1, name="db"),
+        f'components: {{ "pool": Pool(to: "db", max: 5, timeout: "{r.randint(1, 2)}s") }}, allow: [Harm("requests")],',
+        seconds=60)
+
+
+def model_swap(r, rate):
+    """A rare request for a second model evicts the popular one from their shared GPU."""
+    model = f'Batcher(on: "gpus", memory: "60%", load_time: "{r.randint(3, 6)}s", time: [(1, "4ms"), (32, "20ms")])'
+    return system(
+        '"web": (workers: None, endpoints: { "get": [Use(of: "popular")], "other": [Use(of: "rare")] }),',
+        f'components: {{ "gpus": Gpus(), "popular": {model}, "rare": {model} }},'
+        'warm_up: "10s", allow: [Harm("requests")],',
+        to=f'mix: {{ "web/get": {rate * r.choice([150, 300, 600])}, "web/other": 1 }},', seconds=70)
+
+
 FAMILIES = [random_faults, placement, hot_shard, primary, raft_fault, raft_place, partitions, hashing, hashing_fault,
             connections, connections_fault, neighbour, canary, bad_keys, spot, autoscaler, script, journey, probe_phase,
-            retry_storm, breaker, monkey]
+            retry_storm, breaker, monkey, lock_convoy, cached_error, bursts, pool_deadlock, model_swap]
 
 
 def make(seed):
