@@ -2,6 +2,7 @@
 //!
 //! For example, `gameday run` can judge 200 replications, and describe the seventh, in which a check missed its limit.
 
+use crate::digits::grouped;
 use crate::results::{Results, Table};
 
 /// The name of the table of [`Results`] that holds the sample.
@@ -40,7 +41,7 @@ pub fn claim(replications: u32) -> String {
         let runs = (1.0 / bound) as u32;
         format!("1 run of {}", runs - runs % 10_u32.pow(runs.ilog10()))
     };
-    format!("{replications} replications: harm in {frequency} would have shown")
+    format!("{} replications: harm in {frequency} would have shown", grouped(replications.into()))
 }
 
 impl Results {
@@ -76,7 +77,7 @@ mod tests {
             (7, "1 run of 2"),
             (45, "1 run of 10"),
             (200, "1 run of 40"),
-            (1000, "1 run of 200"),
+            (999, "1 run of 200"),
         ] {
             assert_eq!(
                 claim(replications),

@@ -3,7 +3,11 @@
 //! The measurements of one replication take megabytes, so they are reduced to a [`Contribution`] as soon as it ends.
 
 use std::collections::BTreeMap;
+use std::io::{Read, Write};
 
+use flate2::Compression;
+use flate2::bufread::DeflateDecoder;
+use flate2::write::DeflateEncoder;
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Scenario};
@@ -27,7 +31,7 @@ pub(crate) struct Contribution {
     /// For each percentage of requests or journeys, by the index of its metric: how many there were.
     trials: BTreeMap<usize, u64>,
     /// The histograms of each duration, by the index of its first metric.
-    latencies: BTreeMap<usize, Vec<PackedBatch>>,
+    latencies: BTreeMap<usize, CompressedBatches>,
     course: Course,
     /// Empty for all but the first few replications.
     timeline: Vec<Step>,
@@ -46,7 +50,7 @@ impl Contribution {
             trials.extend(trials_behind(layout.scenario, replication, metric).map(|count| (position, count)));
             if starts_duration(metrics, position) {
                 let batches = latency::batches(layout, replication, During::Whole, metric);
-                latencies.extend(batches.map(|batches| (position, batches)));
+                latencies.extend(batches.map(|batches| (position, CompressedBatches::new(&batches))));
             }
         }
 
@@ -58,6 +62,25 @@ impl Contribution {
             course: Course::of(replication),
             timeline: if is_charted { timeline::from_replication(replication) } else { Vec::new() },
         }
+    }
+}
+
+/// The histograms of one duration. Uncompressed, they would be most of the memory of a large run.
+struct CompressedBatches(Box<[u8]>);
+
+impl CompressedBatches {
+    fn new(batches: &[PackedBatch]) -> CompressedBatches {
+        let text = serde_json::to_vec(batches).expect("batches are plain data");
+
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
+        let bytes = encoder.write_all(&text).and_then(|()| encoder.finish());
+        CompressedBatches(bytes.expect("writing to memory cannot fail").into())
+    }
+
+    fn batches(&self) -> Vec<PackedBatch> {
+        let mut text = Vec::new();
+        DeflateDecoder::new(&*self.0).read_to_end(&mut text).expect("`new` has compressed these bytes");
+        serde_json::from_slice(&text).expect("`new` has written this text")
     }
 }
 
@@ -91,7 +114,7 @@ pub(crate) fn metrics(first: &[MetricValue], all: &[&Contribution]) -> (Vec<Metr
         if starts_duration(first, position) {
             // Free the histograms of the previous duration first.
             drop(latencies.take());
-            latencies = Latencies::new(all.iter().filter_map(|own| Some(own.latencies.get(&position)?.as_slice())));
+            latencies = Latencies::new(all.iter().filter_map(|own| Some(own.latencies.get(&position)?.batches())));
             distributions.extend(distribution(metric, latencies.as_ref()));
         }
         let pooled = Statistic::of(metric).zip(latencies.as_ref());

@@ -155,10 +155,11 @@ struct Evidence {
 
 impl Latencies {
     /// Pools the batches of each replication. `None` if they have no requests, or if any is damaged.
-    pub(crate) fn new<'a>(replications: impl Iterator<Item = &'a [PackedBatch]>) -> Option<Latencies> {
+    pub(crate) fn new(replications: impl Iterator<Item = impl AsRef<[PackedBatch]>>) -> Option<Latencies> {
         let mut latency = Histogram::default();
         let mut rows = Vec::new();
         for batches in replications {
+            let batches = batches.as_ref();
             let mut row = Vec::with_capacity(batches.len());
             for PackedBatch(text, failed) in batches {
                 let histogram = Histogram::unpack(text)?;
