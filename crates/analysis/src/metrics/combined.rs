@@ -2,6 +2,7 @@
 //!
 //! The measurements of one replication take megabytes, so they are reduced to a [`Contribution`] as soon as it ends.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 
@@ -14,7 +15,7 @@ use gameday_spec::schema::{During, Scenario};
 use sim_core::metric_value::{Attention, Metric, MetricValue};
 use sim_core::results::{Distribution, Series};
 
-use super::confidence_intervals::latency::{self, Latencies, PackedBatch, Statistic};
+use super::confidence_intervals::latency::{self, Latencies, PackedBatch, PlainBatch, Statistic};
 use super::confidence_intervals::share::Share;
 use super::confidence_intervals::{self, Estimate};
 use super::replication_spread::{self, Course};
@@ -31,7 +32,7 @@ pub(crate) struct Contribution {
     /// For each percentage of requests or journeys, by the index of its metric: how many there were.
     trials: BTreeMap<usize, u64>,
     /// The histograms of each duration, by the index of its first metric.
-    latencies: BTreeMap<usize, CompressedBatches>,
+    latencies: BTreeMap<usize, Batches>,
     course: Course,
     /// Empty for all but the first few replications.
     timeline: Vec<Step>,
@@ -49,8 +50,8 @@ impl Contribution {
         for (position, MetricValue { metric, .. }) in metrics.iter().enumerate() {
             trials.extend(trials_behind(layout.scenario, replication, metric).map(|count| (position, count)));
             if starts_duration(metrics, position) {
-                let batches = latency::batches(layout, replication, During::Whole, metric);
-                latencies.extend(batches.map(|batches| (position, CompressedBatches::new(&batches))));
+                let batches = latency::histograms(layout, replication, During::Whole, metric);
+                latencies.extend(batches.map(|batches| (position, Batches::new(batches, index))));
             }
         }
 
@@ -65,22 +66,37 @@ impl Contribution {
     }
 }
 
-/// The histograms of one duration. Uncompressed, they would be most of the memory of a large run.
-struct CompressedBatches(Box<[u8]>);
+/// The histograms of one duration in one replication.
+enum Batches {
+    /// Those of the first replication, so that a run of only that one does not pay for compression.
+    Plain(Vec<PlainBatch>),
+    /// Uncompressed, they would be most of the memory of a run with many replications.
+    Compressed(Box<[u8]>),
+}
 
-impl CompressedBatches {
-    fn new(batches: &[PackedBatch]) -> CompressedBatches {
-        let text = serde_json::to_vec(batches).expect("batches are plain data");
+impl Batches {
+    fn new(batches: Vec<PlainBatch>, replication: u32) -> Batches {
+        if replication == 0 {
+            return Batches::Plain(batches);
+        }
 
+        let packed = Vec::from_iter(batches.iter().map(PackedBatch::new));
+        let text = serde_json::to_vec(&packed).expect("batches are plain data");
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
         let bytes = encoder.write_all(&text).and_then(|()| encoder.finish());
-        CompressedBatches(bytes.expect("writing to memory cannot fail").into())
+        Batches::Compressed(bytes.expect("writing to memory cannot fail").into())
     }
 
-    fn batches(&self) -> Vec<PackedBatch> {
+    fn plain(&self) -> Option<Cow<'_, [PlainBatch]>> {
+        let bytes = match self {
+            Batches::Plain(batches) => return Some(Cow::Borrowed(batches)),
+            Batches::Compressed(bytes) => &**bytes,
+        };
+
         let mut text = Vec::new();
-        DeflateDecoder::new(&*self.0).read_to_end(&mut text).expect("`new` has compressed these bytes");
-        serde_json::from_slice(&text).expect("`new` has written this text")
+        DeflateDecoder::new(bytes).read_to_end(&mut text).expect("`new` has compressed these bytes");
+        let packed: Vec<PackedBatch> = serde_json::from_slice(&text).expect("`new` has written this text");
+        PackedBatch::unpack_all(&packed).map(Cow::Owned)
     }
 }
 
@@ -114,7 +130,8 @@ pub(crate) fn metrics(first: &[MetricValue], all: &[&Contribution]) -> (Vec<Metr
         if starts_duration(first, position) {
             // Free the histograms of the previous duration first.
             drop(latencies.take());
-            latencies = Latencies::new(all.iter().filter_map(|own| Some(own.latencies.get(&position)?.batches())));
+            latencies =
+                Latencies::of_plain(all.iter().filter_map(|own| own.latencies.get(&position)).map(Batches::plain));
             distributions.extend(distribution(metric, latencies.as_ref()));
         }
         let pooled = Statistic::of(metric).zip(latencies.as_ref());

@@ -76,23 +76,33 @@ pub(crate) fn duration_of(metric: &Metric) -> Option<&str> {
     metric.name.strip_suffix(".p99").or(metric.name.split('.').next())
 }
 
-/// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
-/// histogram.
+/// The [`histograms`] behind `metric`, in the form in which they are stored.
 pub(crate) fn batches(
     layout: &Layout<'_>,
     replication: &Replication,
     during: During,
     metric: &Metric,
 ) -> Option<Vec<PackedBatch>> {
+    Some(histograms(layout, replication, during, metric)?.iter().map(PackedBatch::new).collect())
+}
+
+/// The histograms behind `metric` in one replication. `None` unless it is the mean or a percentile of a duration with a
+/// histogram.
+pub(crate) fn histograms(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    during: During,
+    metric: &Metric,
+) -> Option<Vec<PlainBatch>> {
     let Metric { kind, subject, name, .. } = metric;
     let is_in = |known: &[(&str, f64)]| known.iter().any(|(known, _)| known == name);
     let with_failures = is_in(&PERCENTILES_OF_ALL);
     if name == metric::LATENCY_MEAN || is_in(&PERCENTILES) || with_failures {
         let tallies = tallies(&replication.measure, Subject::find(layout.scenario, kind, subject)?, during);
-        return Some(tallies.iter().map(|tally| PackedBatch::of(tally, with_failures)).collect());
+        return Some(tallies.iter().map(|tally| plain_batch(tally, with_failures)).collect());
     }
     let latency = whole_run(layout, replication, metric, name.strip_suffix(".p99")?)?;
-    Some(vec![PackedBatch(latency.pack(), 0)])
+    Some(vec![(latency.clone(), 0)])
 }
 
 /// Returns the whole-run histogram of a duration that is not recorded per batch: a service's queueing time or a
@@ -126,12 +136,28 @@ struct Batch {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PackedBatch(String, u64);
 
+/// A [`Batch`] as it was measured: its latencies, and the number of failed requests.
+pub(crate) type PlainBatch = (Histogram, u64);
+
+fn plain_batch(tally: &Tally, with_failures: bool) -> PlainBatch {
+    let (latency, failed) = if with_failures { tally.all_requests() } else { (Cow::Borrowed(&tally.latency), 0) };
+    (latency.into_owned(), failed)
+}
+
 impl PackedBatch {
     pub(crate) fn of(tally: &Tally, with_failures: bool) -> PackedBatch {
-        let (latency, failed) = if with_failures { tally.all_requests() } else { (Cow::Borrowed(&tally.latency), 0) };
+        PackedBatch::new(&plain_batch(tally, with_failures))
+    }
+
+    pub(crate) fn new((latency, failed): &PlainBatch) -> PackedBatch {
         let mut text = latency.pack();
         text.shrink_to_fit();
-        PackedBatch(text, failed)
+        PackedBatch(text, *failed)
+    }
+
+    /// Returns `None` if any of the `batches` is damaged.
+    pub(crate) fn unpack_all(batches: &[PackedBatch]) -> Option<Vec<PlainBatch>> {
+        batches.iter().map(|PackedBatch(text, failed)| Some((Histogram::unpack(text)?, *failed))).collect()
     }
 }
 
@@ -155,16 +181,19 @@ struct Evidence {
 
 impl Latencies {
     /// Pools the batches of each replication. `None` if they have no requests, or if any is damaged.
-    pub(crate) fn new(replications: impl Iterator<Item = impl AsRef<[PackedBatch]>>) -> Option<Latencies> {
+    pub(crate) fn new<'a>(replications: impl Iterator<Item = &'a [PackedBatch]>) -> Option<Latencies> {
+        Latencies::of_plain(replications.map(PackedBatch::unpack_all))
+    }
+
+    /// The same for batches that need no unpacking. `None` stands for damaged ones.
+    pub(crate) fn of_plain(replications: impl Iterator<Item = Option<impl AsRef<[PlainBatch]>>>) -> Option<Latencies> {
         let mut latency = Histogram::default();
         let mut rows = Vec::new();
         for batches in replications {
-            let batches = batches.as_ref();
-            let mut row = Vec::with_capacity(batches.len());
-            for PackedBatch(text, failed) in batches {
-                let histogram = Histogram::unpack(text)?;
-                latency.merge(&histogram);
-                row.push(Batch { latency: SparseHistogram::from(&histogram), failed: *failed });
+            let mut row = Vec::new();
+            for (histogram, failed) in batches?.as_ref() {
+                latency.merge(histogram);
+                row.push(Batch { latency: SparseHistogram::from(histogram), failed: *failed });
             }
             rows.push(row);
         }
