@@ -199,10 +199,16 @@ fn by_mouse(browser: &Browser, scratch: &Scratch) {
     browser.hover(at(browser, 20.0));
     assert_eq!(cursor(browser), 20.0);
     assert_eq!(browser.texts(".status > *"), ["0:00:20", "slow stock"]);
-    let traffic = ["failed", "ok", "offered"].map(|column| recorded(scratch, "out/series/traffic.csv", column, 20.0));
+
+    // The page shows the replication that it describes, whose files another run writes.
+    let summary: Value = serde_json::from_str(&scratch.read("out/summary.json")).unwrap();
+    let described = summary["sample"]["described"].as_u64().unwrap() as usize;
+    scratch.expect(0, &format!("run shop.ron --replication {described} --no-report --no-fail --out one"));
+    let traffic = ["failed", "ok", "offered"].map(|column| recorded(scratch, "one/series/traffic.csv", column, 20.0));
     assert_eq!(values(browser, "overview"), traffic.concat());
     assert_eq!(values(browser, "replications"), recorded(scratch, "out/series/replications.csv", "ok", 20.0));
-    assert_eq!(values(browser, "replications")[0], traffic[1][0], "the first is that of all other charts");
+    assert_eq!(values(browser, "replications")[described - 1], traffic[1][0]);
+
     let levels = || browser.texts("#chart-latency .plot text");
     let with_the_fault = levels();
     browser.drag(Mouse, &[at(browser, 14.0), at(browser, 8.0)]);
