@@ -18,7 +18,9 @@ def back(replicas, ms, more="", name="api"):
 
 
 def system(services, rest="", rate=None, load="", within="500ms", seconds=90, to='to: "web/get",'):
-    return dict(services=services, rest=rest, rate=rate, load=load, within=within, seconds=seconds, to=to)
+    return {
+        "services": services, "rest": rest, "rate": rate, "load": load, "within": within, "seconds": seconds, "to": to,
+    }
 
 
 CALL = 'Call(to: "api/get", policies: [Timeout("1s")])'
