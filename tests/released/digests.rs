@@ -54,6 +54,6 @@ fn library_scenarios_keep_the_digests_of_earlier_releases() {
     let lines = std::collections::BTreeSet::from_iter(recorded.iter().flat_map(|text| text.lines()));
     for line in sampled("scenarios", lines) {
         let [name, expected, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
-        assert_eq!(digest(&load(name, &["replications=1"])), expected, "{name}");
+        assert_eq!(digest_of_binary(name, &["replications=1"]), expected, "{name}");
     }
 }
