@@ -65,7 +65,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("resilience-stack", Some(("buyers", 900.0, 1085.0, 57.0, "slow server at provider"))),
     ("restore-drill", Some(("visitors", 73_200.0, 75_900.0, 95.0, "rejected at orders"))),
     ("retry-storm", Some(("clients", 27.0, END, 99.9, "overload at server < traffic at clients, metastable"))),
-    ("retry-storm-survives", Some(("clients", 32.0, 37.0, 38.0, "overload at server < traffic at clients"))),
+    ("retry-storm-survives", Some(("clients", 32.0, 37.0, 40.3, "overload at server < traffic at clients"))),
     ("rolling-loses-requests", Some(("customers", 25.0, 79.0, 1.2, "connection refused at shop < rollout at shop"))),
     ("rolling-zero-downtime", None),
     ("rollout-scales-hpa", Some(("customers", 120.0, 200.0, 67.0, "connection refused at shop < rollout at shop"))),

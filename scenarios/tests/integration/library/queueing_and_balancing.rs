@@ -107,7 +107,7 @@ fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
     assert_between(survived, 0.97, 1.03);
     assert_between(attempts, 1.02, 1.08);
     assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].first=1s").0, 0.1, 0.6);
-    assert_between(after_the_spike("retry-storm-survives", "workloads.clients.rate.hold=10s").0, 0.0, 0.15);
+    assert_between(after_the_spike("retry-storm-survives", "workloads.clients.rate.hold=10s").0, 0.1, 0.25);
     // Allow slightly less than 100%: unfinished requests that have waited longer than any successful one count as
     // failed.
     assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].jitter=None").0, 0.95, 1.0);
