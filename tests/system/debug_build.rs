@@ -20,8 +20,10 @@ fn a_debug_build_gives_the_same_results() {
             command.args(overrides.iter().chain(&["replications=1"]).flat_map(|set| ["--set", set]));
             // Disable the scorecard to save time. It would only run the same model many more times.
             command.args(["--set", "scorecard=false", "--set", "min_resilience_score=None"]);
-            let output =
-                command.args(["--no-report", "--format", "json", "--out", name]).current_dir(&scratch.0).output();
+            let output = command
+                .args(["--cap", "1", "--no-report", "--format", "json", "--out", name])
+                .current_dir(&scratch.0)
+                .output();
             let output = output.expect("the binary starts");
             assert!(
                 matches!(output.status.code(), Some(0 | 99)),
