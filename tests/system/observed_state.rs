@@ -219,7 +219,10 @@ fn each_run_of_a_job_has_a_pod_so_runs_that_hang_pile_up() {
 fn a_job_that_ends_does_not_take_the_pod_of_a_running_one() {
     let case = Case::new(JOBS);
     let overlapping = r#"services.report.endpoints.run=[Sleep(Uniform(low: "10s", high: "5min"))]"#;
-    case.passes(&[overlapping, r#"expect=[(slo: "cron", good: "100%")]"#]);
+
+    // In a few replications, the job that is still running at the end is the slowest of all. It does not hang.
+    let output = case.expect(0, "run s.ron --no-report", &[overlapping, r#"expect=[(slo: "cron", good: "100%")]"#]);
+    assert!(output.contains("PASSED") && output.contains("200 replications"), "{output}");
 }
 
 const LEAK: &str = r#"Scenario(name: "leak", duration: "3min",

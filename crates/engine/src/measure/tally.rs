@@ -10,6 +10,8 @@ use super::demand::Unsent;
 
 /// Number of [`Outcome`]s.
 const OUTCOMES: usize = Outcome::ALL.len();
+/// Requests hang once one of them has waited this many times as long as the slowest successful request took.
+const HANG_FACTOR: u64 = 2;
 
 /// Request counts and latencies over a time interval.
 #[derive(Clone, Debug, Default)]
@@ -89,9 +91,9 @@ impl Tally {
 
     /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
-    /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, longer
-    /// than the slowest successful request. A request that was still hanging at the end of a check's time window also
-    /// counts as bad. The [unsent](demand) requests count with the outcomes that they would have had.
+    /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, if it
+    /// [hangs](Tally::hanging). A request that was still hanging at the end of a check's time window also counts as bad.
+    /// The [unsent](demand) requests count with the outcomes that they would have had.
     pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
             Some(within) => {
@@ -99,18 +101,29 @@ impl Tally {
             }
             None => self.hung as f64,
         };
-        let threshold = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
-        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(threshold);
+        let overdue = within.map_or_else(|| self.hanging(), |within| self.waiting_longer_than(within.as_nanos()));
         let all = (self.ended() + self.unsent()) as f64 + overdue;
         (all > 0.0).then(|| ((self.ok() + self.unsent() - self.unsent_failed) as f64 - late) / all)
     }
 
     /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
-    /// counts as bad once it has waited longer than the threshold, or longer than any successful request took.
+    /// counts as bad once it has waited longer than the threshold, or if it [hangs](Tally::hanging).
     pub fn good(&self) -> Option<f64> {
-        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
-        let all = (self.ended() + self.unsent()) as f64 + overdue.max(self.overdue as f64);
+        let all = (self.ended() + self.unsent()) as f64 + self.hanging().max(self.overdue as f64);
         (all > 0.0).then(|| (self.ok() - self.late + self.unsent_good) as f64 / all)
+    }
+
+    /// The number of requests in flight that have waited longer than the slowest successful request took.
+    ///
+    /// By chance, the slowest request of a healthy run can be one that is in flight at the end. It then exceeds the
+    /// others only by a little, so none counts until one has waited [`HANG_FACTOR`] times as long.
+    fn hanging(&self) -> f64 {
+        let slowest = self.latency.max();
+        if self.waiting.max() > slowest.saturating_mul(HANG_FACTOR) { self.waiting_longer_than(slowest) } else { 0.0 }
+    }
+
+    fn waiting_longer_than(&self, nanoseconds: u64) -> f64 {
+        self.waiting.count() as f64 * self.waiting.fraction_above(nanoseconds)
     }
 
     /// The `q` quantile of the latency of all requests. Failed and overdue requests rank as the slowest, and count as
