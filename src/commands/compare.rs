@@ -212,9 +212,9 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
     ranking.baseline = Some(0);
     // A stored run can have failed on a larger sample than the replications that are ranked.
-    for (verdict, Observed { checks, conditions, .. }) in ranking.verdicts.iter_mut().zip(&observed) {
-        if let (Some(ranked @ results::Verdict::Pass), Some(conditions)) = (verdict, conditions) {
-            *ranked = sim_core::condition::verdict(checks, conditions);
+    for (verdict, observed) in ranking.verdicts.iter_mut().zip(&observed) {
+        if *verdict == Some(results::Verdict::Pass) {
+            *verdict = observed.verdict().or(*verdict);
         }
     }
     let mut answer = if is_choice(args, &ranking) {

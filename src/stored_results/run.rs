@@ -13,7 +13,6 @@ use gameday_spec::Loaded;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::Scenario;
 use gameday_spec::text::{Diagnostics, Source};
-use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
 use sim_core::metric_value::{Attention, Metric};
@@ -112,7 +111,6 @@ impl RecordedRun {
         let path = self.folder.join("summary.json");
         let check = |entry: &serde_json::Value| {
             let text = |key: &str| entry[key].as_str().map(str::to_owned);
-            let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
             Some(Check {
                 figure: text("figure")?,
                 demand: text("demand")?,
@@ -121,7 +119,7 @@ impl RecordedRun {
                 low: entry["low"].as_f64(),
                 high: entry["high"].as_f64(),
                 unit: text("unit")?,
-                verdict: verdicts.into_iter().find(|verdict| entry["verdict"] == verdict.label())?,
+                verdict: verdict_of(entry)?,
                 reason: text("reason").unwrap_or_default(),
             })
         };
@@ -139,20 +137,10 @@ impl RecordedRun {
         Ok(observed)
     }
 
-    /// The doubt that remains if the run did not pass on its whole sample, but the fewer replications that a comparison
-    /// has `observed` do not show that.
-    pub(crate) fn doubt(&self, observed: &Observed) -> anyhow::Result<Option<Condition>> {
-        let Some(compared) = &observed.assessment else { return Ok(None) };
+    /// The size and the verdict of the sample that the run was judged on. `None` for an earlier release.
+    pub(crate) fn sample(&self) -> anyhow::Result<Option<(u64, Verdict)>> {
         let summary = super::read_json(&self.folder.join("summary.json"))?;
-        let sample = summary["sample"]["replications"].as_u64().unwrap_or(0);
-        let verdict = summary["verdict"].as_str().unwrap_or_default();
-        if sample <= compared.replications().into() || ["pass", compared.verdict().label()].contains(&verdict) {
-            return Ok(None);
-        }
-
-        let message = format!("the verdict of its run over {sample} replications was `{verdict}`");
-        let help = format!("compare with --reps {sample}");
-        Ok(Some(Condition::new(ConditionKind::Chance, "", Verdict::Inconclusive, message, help)))
+        Ok(summary["sample"]["replications"].as_u64().zip(verdict_of(&summary)))
     }
 
     /// The means and intervals of `metrics`, from `summary.csv`.
@@ -165,6 +153,13 @@ impl RecordedRun {
         };
         Ok(Summary::new(self.replications, self.digest, metrics.iter().map(estimate).collect()))
     }
+}
+
+/// The `verdict` of a run or a check in `summary.json`.
+fn verdict_of(entry: &serde_json::Value) -> Option<Verdict> {
+    [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive]
+        .into_iter()
+        .find(|verdict| entry["verdict"] == verdict.label())
 }
 
 /// The rows of `summary.csv`. The key is the `kind`, `subject` and name of a metric, and the value is its mean and the

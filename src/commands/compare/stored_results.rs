@@ -265,8 +265,8 @@ impl<'a> Recordings<'a> {
         let judge = |index: usize| -> anyhow::Result<Option<Observed>> {
             let Some(mut observed) = observe(index)? else { return Ok(None) };
             let recording = self.folders.get(&index);
-            if let Some(doubt) = recording.map(|recording| recording.run.doubt(&observed)).transpose()?.flatten() {
-                observed.conditions.get_or_insert_default().push(doubt);
+            if let Some((size, verdict)) = recording.map(|recording| recording.run.sample()).transpose()?.flatten() {
+                observed.add_sample(size, verdict);
             }
             if minimums.is_empty() {
                 return Ok(Some(observed));

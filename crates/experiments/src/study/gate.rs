@@ -16,7 +16,7 @@ use gameday_spec::AsLoaded;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::{Expect, Scenario};
 use serde::Serialize;
-use sim_core::condition::Condition;
+use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::miss::Missed;
@@ -131,6 +131,27 @@ impl Observed {
         })?;
         let record = |claim| if let ClaimResult::Done(record) = claim { Some(record) } else { None };
         Ok(all.into_iter().map(record).collect::<Option<_>>().map(Observed::of_records))
+    }
+
+    /// Takes into account that a stored run of the variant had `verdict` over `size` replications. If it did not pass,
+    /// and the fewer replications here do not show that, the variant is inconclusive.
+    #[doc(hidden)]
+    pub fn add_sample(&mut self, size: u64, verdict: Verdict) {
+        let Some(compared) = &self.assessment else { return };
+        if size <= compared.replications().into() || [Verdict::Pass, compared.verdict()].contains(&verdict) {
+            return;
+        }
+
+        let message = format!("the verdict of its run over {size} replications was `{}`", verdict.label());
+        let help = format!("compare with --reps {size}");
+        let doubt = Condition::new(ConditionKind::Chance, "", Verdict::Inconclusive, message, help);
+        self.conditions.get_or_insert_default().push(doubt);
+    }
+
+    /// The verdict of the checks and the conditions. `None` if an earlier release recorded the variant.
+    #[doc(hidden)]
+    pub fn verdict(&self) -> Option<Verdict> {
+        Some(sim_core::condition::verdict(&self.checks, self.conditions.as_ref()?))
     }
 
     /// Returns the faults and operator actions that had no effect in any replication.
