@@ -145,7 +145,7 @@ fn conclude(
         let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
         console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
     }
-    if let Some(run) = &capacity.recommended {
+    if let Some(run) = capacity.fails_today.as_ref().or(capacity.recommended.as_ref()) {
         let command = shell_command::suggested("run", &args.file, &[overrides, &run.set].concat());
         console.next(&format!("{command} --reps {}", run.replications));
     } else if capacity.status == Status::FailsAtAnyLoad && args.survive.is_none() && capacity.sizing.is_none() {

@@ -228,7 +228,7 @@ impl<'a> CapacityAnalysis<'a> {
         Ok(low)
     }
 
-    /// Recommends `low` times today's load, or less if a run at that load does not pass.
+    /// Recommends `low` times today's load, or less if a run at that load does not pass. Confirms today's load too.
     fn recommend(&self, limit: &Limit, low: f64, capacity: &mut Capacity) -> Result<(), Halt> {
         let is_physical = limit.above.trial.assessment.checks().iter().all(AssessedCheck::is_acceptable);
         let mut low = if is_physical { low.min((PHYSICAL_MARGIN * limit.factor()).max(low.min(1.0))) } else { low };
@@ -248,6 +248,12 @@ impl<'a> CapacityAnalysis<'a> {
         }
         capacity.conditions = outcome.trial.assessment.doubts().cloned().collect();
         capacity.recommended = Some(self.system.recommend(&outcome, low * self.unit_rate(&limit.below)));
+
+        // Less load can do harm too, for example if it leaves a canary analysis with too few requests.
+        if low > 1.0 && outcome.trial.passes() {
+            let today = test(1.0)?;
+            capacity.fails_today = (!today.trial.passes()).then(|| self.system.recommend(&today, capacity.rate));
+        }
         Ok(())
     }
 

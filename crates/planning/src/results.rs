@@ -15,6 +15,8 @@ pub struct Capacity {
     pub scenario: String,
     /// The highest load that is shown to pass or, for a target load, the recommended sizes.
     pub recommended: Option<Recommended>,
+    /// The run at today's load, if it does not pass although the higher recommended load does.
+    pub fails_today: Option<Recommended>,
     /// The gaps of the scenario and the faults without an effect, which make the answer inconclusive.
     pub conditions: Vec<Condition>,
     /// Whether a maximum load was found, or the checks pass or fail at every load.
@@ -80,7 +82,8 @@ impl Capacity {
             (Some(sizing), _) if !sizing.is_confirmed => Verdict::Fail,
             (None, _) if self.widest_unknown.is_some() && self.is_rate_in_range() => Verdict::Inconclusive,
             (None, _) if self.headroom.is_some_and(|headroom| headroom < 0.0) => Verdict::Fail,
-            _ if self.stopped_early || is_metastable => Verdict::Inconclusive,
+            _ if self.fails_today.as_ref().is_some_and(|run| run.verdict == Verdict::Fail) => Verdict::Fail,
+            _ if self.fails_today.is_some() || self.stopped_early || is_metastable => Verdict::Inconclusive,
             (Some(_), Some(run)) => run.verdict,
             (None, Some(run)) if run.rate >= self.rate => run.verdict,
             _ => Verdict::Inconclusive,

@@ -73,7 +73,8 @@ impl CapacitySummary {
                     format!("at most {}, which passes ({})", rate(run.rate), sim_core::sample::claim(run.replications))
                 }
             };
-            facts.extend(capacity.recommended.iter().map(|run| ("Recommended", recommended(run))));
+            let run = capacity.recommended.iter().filter(|_| capacity.fails_today.is_none());
+            facts.extend(run.map(|run| ("Recommended", recommended(run))));
             let label = if capacity.status == Status::Limited { FAILS_FIRST } else { "Check" };
             let shown =
                 capacity.checks.iter().filter(|check| !check.passes || capacity.status == Status::PassesAtEveryLoad);
@@ -106,6 +107,14 @@ impl CapacitySummary {
             capacity.recovery.as_ref().is_some_and(|found| found.is_metastable && found.max_rate < capacity.rate);
         if is_metastable_today {
             headline += " At today's load, it does not recover from a short overload.";
+        }
+
+        if let Some(run) = &capacity.fails_today {
+            headline = format!(
+                "A run at today's {} does not pass, although a run at a higher load does. The checks also fail above {}.",
+                rate(run.rate),
+                rate(capacity.max_rate.unwrap_or(0.0))
+            );
         }
 
         let mut doubt = capacity
@@ -180,6 +189,9 @@ impl CapacitySummary {
             }
             (Some(_), Verdict::Pass) => answer.next("Keep today's sizes.", ""),
             (None, Verdict::Pass) => answer.next("Today's load is safe. To plan for more:", &sizing("2x")),
+            (None, _) if capacity.fails_today.is_some() => {
+                answer.next("See why today's load fails:", &format!("gameday run {scenario}"))
+            }
             (None, _) if capacity.status == Status::Limited => {
                 answer.next("Find the sizes for today's load:", &sizing("1x"))
             }
@@ -201,6 +213,7 @@ impl CapacitySummary {
 /// Why the answer is inconclusive although no condition is, and what would decide it.
 fn other_doubt(capacity: &Capacity, is_metastable_today: bool) -> Doubt {
     let (reason, advice) = match capacity.status {
+        _ if capacity.fails_today.is_some() => ("a run at today's load does not pass", "run it to see why"),
         _ if is_metastable_today => (
             "one burst of traffic would cause a lasting outage",
             "limit retries or queues until the recovery limit is above today's load",

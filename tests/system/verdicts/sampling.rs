@@ -269,5 +269,27 @@ fn capacity_confirms_only_its_answer() {
 
     let scratch = scratch(include_str!("../../../scripts/benchmark/shop.ron"));
     let answer = scratch.json(0, "capacity s.ron");
-    assert!(answer["runs"].as_u64() <= Some(100), "{answer}");
+    assert!(answer["runs"].as_u64() <= Some(200), "{answer}");
+}
+
+#[test]
+fn capacity_fails_if_only_todays_low_load_does_harm() {
+    // Half of the requests of the new version fail. At a low load, the analysis often sees none of them.
+    let scratch = scratch(
+        r#"Scenario(name: "canary", duration: "60s",
+    services: { "web": (replicas: 4, workers: 1, endpoints: { "get": [Work("20ms")] },
+        rollout: Canary(steps: [SetWeight(10), Pause("2s"), Analysis(checks: [ErrorRate(max: "5%")], interval: "5s", count: 1, min_requests: 1)])) },
+    workloads: { "users": (to: "web", rate: "8/s") },
+    releases: [(service: "web", when: At("5s"), version: (name: "v2", error_rate: "50%"))],
+    expect: [(slo: "users", good: "97%", within: "300ms")], allow: [Harm("requests")],
+)"#,
+    );
+    assert_eq!(scratch.json(99, "run s.ron --no-report")["verdict"], "fail");
+
+    let answer = scratch.json(99, "capacity s.ron");
+    assert_eq!(answer["recommended"]["verdict"], "pass", "{answer}");
+    assert_eq!(answer["fails_today"]["verdict"], "fail", "{answer}");
+    assert!(
+        words(&scratch.code_and_output(&["capacity", "s.ron"]).1).contains("A run at today's 8 req/s does not pass")
+    );
 }
