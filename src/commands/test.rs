@@ -22,6 +22,7 @@ use sim_core::results::Verdict;
 use self::discover::{Subject, Test};
 use self::execute::Judged;
 use self::prepared::Index;
+use self::snapshot::Differences;
 use super::run::ci;
 use crate::args::{Format, TestArgs};
 use crate::console::Console;
@@ -127,17 +128,8 @@ impl Session<'_> {
         let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
         if let Some(Judged { assessment, .. }) = judged {
             outcome.set_assessment(&assessment.check_results(), assessment.conditions(), assessment.replications());
-            let overrides = [test.combination.overrides(), self.args.set.clone()].concat();
-            let mut command = shell_command::suggested("run", &test.file, &overrides);
-            command += &match assessment.example().filter(|_| assessment.verdict() == Verdict::Fail) {
-                Some(index) => format!(" --replication {}", index + 1),
-                None => format!(" --reps {}", assessment.replications()),
-            };
-            if let Some(period) = test.subject.valid().and_then(|prepared| prepared.summary.estimate_over) {
-                command = shell_command::suggested("availability", &test.file, &overrides);
-                command += &format!(" --over {period}");
-            }
-            outcome.command = command;
+            let example = assessment.example().filter(|_| assessment.verdict() == Verdict::Fail);
+            outcome.command = self.command(test, example, assessment.replications());
             outcome.claim = assessment.claim();
             outcome.incident = incident_facts(assessment);
         }
@@ -151,11 +143,22 @@ impl Session<'_> {
             outcome.reasons = vec![error];
             return Ok(outcome);
         }
+
+        let mut differences = Differences::default();
         if self.args.set.is_empty() {
-            outcome.changes = snapshot::differences(test, judged, self.args)?;
+            differences = snapshot::differences(test, judged, self.args)?;
+        }
+        outcome.changes = differences.changes;
+        if differences.is_earlier && !updates {
+            self.console.note(&format!(
+                "{} is from an earlier release, and misses changes that only some replications show; rewrite it with \
+                 `gameday test --update`",
+                test.snapshot.display()
+            ));
         }
         if updates {
-            let action = snapshot::update(&test.snapshot, judged, !outcome.changes.is_empty())?;
+            let is_outdated = differences.is_earlier || !outcome.changes.is_empty();
+            let action = snapshot::update(&test.snapshot, judged, is_outdated)?;
             action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));
             outcome.changes.clear();
         }
@@ -164,8 +167,23 @@ impl Session<'_> {
         }
         if outcome.status == Status::Pass && !outcome.changes.is_empty() {
             outcome.status = Status::Changed;
+            if let Some(example) = differences.example {
+                outcome.command = self.command(test, Some(example as u32), outcome.replications);
+            }
         }
         Ok(outcome)
+    }
+
+    /// The command that opens the replication `example` of a test, or else repeats all its `replications`.
+    fn command(&self, test: &Test, example: Option<u32>, replications: u32) -> String {
+        let overrides = [test.combination.overrides(), self.args.set.clone()].concat();
+        let period = test.subject.valid().and_then(|prepared| prepared.summary.estimate_over);
+        let (name, options) = match (period, example) {
+            (Some(period), _) => ("availability", format!("--over {period}")),
+            (None, Some(index)) => ("run", format!("--replication {}", index + 1)),
+            (None, None) => ("run", format!("--reps {replications}")),
+        };
+        format!("{} {options}", shell_command::suggested(name, &test.file, &overrides))
     }
 
     /// Prints the outcomes, and writes the index page and the files for CI.

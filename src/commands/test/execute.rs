@@ -11,18 +11,17 @@ use scripting::Failure;
 
 use super::discover::Test;
 use super::prepared::Prepared;
+use super::snapshot::series;
 use crate::args::TestArgs;
 use crate::study::{Cells, cell_files};
 
 /// The stored runs that no test has used are deleted once there are more than this many.
 const UNUSED_MAX: usize = 5_000;
-/// The replications from which a new snapshot learns how far another seed can move its numbers.
-const FOR_RANGES: u32 = 16;
 
 /// A test that has run.
 pub(super) struct Judged {
     pub(super) assessment: Assessment,
-    /// The records of the first replications, which a snapshot reads.
+    /// The records of all replications, with only the metrics that a snapshot reads.
     pub(super) records: Vec<RunRecord>,
     /// The number of replications that the scenario itself asks for.
     pub(super) stated: usize,
@@ -34,7 +33,7 @@ pub(super) struct Judged {
 struct Running<'a> {
     scenario: &'a Prepared,
     wanted: u32,
-    /// The assessment, once further replications no longer count towards it.
+    /// The assessment, once the sample is complete.
     settled: Option<Assessment>,
     records: Vec<RunRecord>,
 }
@@ -44,27 +43,13 @@ impl Running<'_> {
         Running { scenario, wanted: scenario.summary.replications, settled: None, records: Vec::new() }
     }
 
-    /// The number of replications whose metrics a snapshot reads. Of the others, only the evidence is kept.
-    fn with_metrics(&self) -> u32 {
-        self.scenario.summary.replications.max(FOR_RANGES)
-    }
-
     /// Decides how many replications the test needs after those that it has.
     fn plan(&mut self, args: &TestArgs) {
-        if self.settled.is_some() {
-            return;
-        }
-
         let evidence = self.records.iter().map(|record| &record.evidence);
         let assessment = assess_stored(evidence).expect("this release stored the runs");
-        if let Some(next) = Schedule::of_test(args.cap).next(&assessment) {
-            self.wanted = next;
-            return;
-        }
-
-        self.settled = Some(assessment);
-        if args.update {
-            self.wanted = self.wanted.max(args.cap.map_or(FOR_RANGES, |cap| cap.min(FOR_RANGES)));
+        match Schedule::of_test(args.cap).next(&assessment) {
+            Some(next) => self.wanted = next,
+            None => self.settled = Some(assessment),
         }
     }
 }
@@ -105,10 +90,8 @@ pub(super) fn judge(
 
             let mut result =
                 once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate));
-            if let Ok(ClaimResult::Done(record)) = &mut result
-                && replication >= all[index].with_metrics()
-            {
-                record.cell.figures = Default::default();
+            if let Ok(ClaimResult::Done(record)) = &mut result {
+                series::reduce(&mut record.cell);
             }
             result
         };
@@ -126,7 +109,6 @@ pub(super) fn judge(
         let assessment = own.settled.take().expect("a test runs until it is settled");
         let mut evidence = own.records.iter().filter_map(|record| record.evidence.as_deref());
         let error = evidence.find(|evidence| evidence.is_invalid).and_then(|evidence| evidence.incomplete.clone());
-        own.records.truncate(own.with_metrics() as usize);
         Judged {
             assessment,
             seed: own.scenario.summary.seed,

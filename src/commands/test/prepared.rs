@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 use std::{fs, io};
 
 use gameday_analysis::Template;
+use gameday_analysis::cell::{strip_checksum, with_checksum};
 use gameday_experiments::study::Fingerprint;
 use gameday_spec::Loaded;
 use gameday_spec::text::{Diagnostics, Source};
@@ -99,7 +100,7 @@ impl Index {
         let text = fs::read_to_string(place.join(FILE)).unwrap_or_default();
         let stored =
             Simulator::decode(&text).ok().flatten().filter(|(simulator, _)| *simulator == Simulator::current());
-        let entries = stored.and_then(|(_, body)| serde_json::from_str::<BTreeMap<_, _>>(&body).ok());
+        let entries = stored.and_then(|(_, body)| serde_json::from_str::<BTreeMap<_, _>>(strip_checksum(&body)?).ok());
         Index(entries.filter(|entries| entries.len() <= ENTRIES_MAX).unwrap_or_default())
     }
 
@@ -115,6 +116,6 @@ impl Index {
         if self.0.len() == known {
             return Ok(());
         }
-        folder.write_now(FILE, Simulator::current().encode(&serde_json::to_string(&self.0)?))
+        folder.write_now(FILE, Simulator::current().encode(&with_checksum(serde_json::to_string(&self.0)?)))
     }
 }

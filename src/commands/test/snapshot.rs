@@ -1,119 +1,94 @@
 //! The snapshot of a test: its verdicts, its harm and its main metrics, as lines of `key: value`.
+//!
+//! docs/reference/ci.md describes the file, and the rule by which a figure has changed.
 
-mod comparison;
-mod metrics;
+mod earlier;
+mod figure;
+pub(super) mod series;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::Context;
-use gameday_analysis::assessment::IncidentRecord;
 use gameday_syntax::tree::one_line;
 use sim_core::format::{self, FormatError};
+use sim_core::results::Verdict;
 
+use self::figure::Figure;
+use self::series::{HARM, INCIDENT, Series};
 use super::discover::Test;
 use super::execute::Judged;
 use crate::args::TestArgs;
 
 /// The end of a snapshot's file name. `gameday snapshot` uses plain `snap`.
 pub(super) const EXTENSION: &str = "test.snap";
-/// The most incidents that a snapshot lists.
-const INCIDENTS_MAX: usize = 8;
-/// The start of the key of a kind of harm.
-const HARM: &str = "harm ";
-/// The start of the keys of single incidents, which only the same seed repeats.
-const INCIDENT: &str = "incident ";
-/// A snapshot of release 0.2.0 lacks this key, the harm, and all metrics but those of workloads.
-const SEED: &str = "seed";
+/// The key of the size of the sample. The snapshots of earlier releases lack it.
+const REPLICATIONS: &str = "replications";
+const LEGEND: &str = "# A figure is the median over the replications. Four in five lie within its range.";
 
-/// A line of a snapshot, such as `users.latency.p99: 147 ms (139 to 158)`.
-struct Entry {
-    key: String,
-    value: String,
-    /// The values that other seeds can give.
-    range: Option<(f64, f64)>,
+/// The key and the value of a line.
+type Line = (String, String);
+
+/// How a test differs from its snapshot.
+#[derive(Default)]
+pub(super) struct Differences {
+    /// One entry for each difference, verdicts first.
+    pub(super) changes: Vec<String>,
+    /// The index of a replication that shows the first changed figure.
+    pub(super) example: Option<usize>,
+    /// Whether an earlier release wrote the snapshot.
+    pub(super) is_earlier: bool,
 }
 
-impl Entry {
-    fn exact((key, value): (String, String)) -> Entry {
-        Entry { key, value, range: None }
-    }
-
-    fn parse(line: &str) -> Entry {
-        let (key, value) = line.rsplit_once(": ").unwrap_or((line, ""));
-        let (value, range) = split_range(value).map_or((value, None), |(value, range)| (value, Some(range)));
-        Entry { key: key.to_owned(), value: value.to_owned(), range }
+impl Differences {
+    fn of(change: Option<String>) -> Differences {
+        Differences { changes: change.into_iter().collect(), ..Differences::default() }
     }
 }
 
-fn split_range(text: &str) -> Option<(&str, (f64, f64))> {
-    let (value, range) = text.strip_suffix(')')?.rsplit_once(" (")?;
-    let (low, high) = range.split_once(" to ")?;
-    Some((value, (low.parse().ok()?, high.parse().ok()?)))
-}
-
-/// The snapshot of a test that has run.
+/// The text of the snapshot of a test that has run.
 fn text(judged: &Judged) -> String {
-    let seed = Entry::exact((SEED.to_owned(), judged.seed.to_string()));
-    let mut harm = incidents(judged);
-    harm.extend(metrics::harm(judged));
+    let size = judged.records.len();
+    let mut sections = vec![verdicts(judged, false)];
+    for section in series::sections(&judged.records) {
+        let figures = section.iter().filter_map(|series| Some((series.key.clone(), Figure::of(series)?.to_string())));
+        sections.push(figures.collect());
+    }
 
-    document([vec![seed], verdicts(judged), harm, metrics::of_workloads(judged), metrics::of_system(judged)])
+    let mut text = format!("format: {}\n{REPLICATIONS}: {size}\n{LEGEND}\n", format::CURRENT);
+    for section in sections.into_iter().filter(|section| !section.is_empty()) {
+        text.push('\n');
+        text.extend(section.iter().map(|(key, value)| format!("{key}: {value}\n")));
+    }
+    text
 }
 
-/// The same with the entries of release 0.2.0.
-fn earlier_text(judged: &Judged) -> String {
-    document([verdicts(judged), incidents(judged), metrics::of_workloads(judged)])
-}
-
-/// The incidents of the first replication.
-fn incidents(judged: &Judged) -> Vec<Entry> {
-    let found = judged.records[0].evidence.as_ref().map_or(&[][..], |evidence| &evidence.incidents);
-    let mut listed: Vec<&IncidentRecord> = found.iter().take(INCIDENTS_MAX).collect();
-    listed.sort_by(|a, b| a.from_s.unwrap_or(0.0).total_cmp(&b.from_s.unwrap_or(0.0)));
-
-    let mut incidents = vec![Entry::exact(("incidents".to_owned(), found.len().to_string()))];
-    incidents.extend(listed.into_iter().map(incident).map(Entry::exact));
-    incidents
-}
-
-fn verdicts(Judged { assessment, .. }: &Judged) -> Vec<Entry> {
+/// A condition that passes is listed only `with_passed`, because one replication with allowed harm adds it by chance.
+fn verdicts(Judged { assessment, .. }: &Judged, with_passed: bool) -> Vec<Line> {
     let mut verdicts = vec![("verdict".to_owned(), assessment.verdict().label().to_owned())];
     for check in assessment.check_results() {
         verdicts.push((format!("check {}", reports::suite::requirement(&check)), check.verdict.label().to_owned()));
     }
-    for condition in assessment.conditions() {
+    for condition in assessment.conditions().iter().filter(|condition| with_passed || condition.verdict != Verdict::Pass) {
         let harm = condition.harm.map(|harm| format!(" {}", harm.id())).unwrap_or_default();
         let key = format!("condition {}{harm} {}", condition.kind.id(), condition.subject);
         verdicts.push((key.trim_end().to_owned(), condition.verdict.label().to_owned()));
     }
-    verdicts.into_iter().map(Entry::exact).collect()
+
+    make_unique(verdicts.iter_mut().map(|(key, _)| key));
+    verdicts
 }
 
-fn incident(incident: &IncidentRecord) -> (String, String) {
-    let IncidentRecord { harm, subject, from_s, to_s, size, .. } = incident;
-    let from_s = from_s.unwrap_or(0.0);
-    let end = to_s.map_or("to the end".to_owned(), |to_s| format!("for {} s", rounded(to_s - from_s)));
-    (format!("incident {} of {subject}", harm.label()), format!("at {from_s:.0} s {end}, {size} {}", harm.unit()))
-}
-
-/// The text of a snapshot. A key that repeats gets a number.
-fn document(sections: impl IntoIterator<Item = Vec<Entry>>) -> String {
-    let mut lines = vec![format!("format: {}", format::CURRENT)];
+/// Puts each key on one line, and adds a number to a key that repeats.
+fn make_unique<'a>(keys: impl Iterator<Item = &'a mut String>) {
     let mut counts = BTreeMap::new();
-    for section in sections.into_iter().filter(|section| !section.is_empty()) {
-        lines.push(String::new());
-        for Entry { key, value, range } in section {
-            let count = *counts.entry(key.clone()).and_modify(|count| *count += 1).or_insert(1);
-            let number = if count > 1 { format!(" ({count})") } else { String::new() };
-            let ends = range.map(|(low, high)| [low, high].map(rounded)).filter(|[low, high]| low != high);
-            let range = ends.map(|[low, high]| format!(" ({low} to {high})")).unwrap_or_default();
-            lines.push(format!("{}{number}: {value}{range}", one_line(&key)));
-        }
+    for key in keys {
+        let count = *counts.entry(key.clone()).and_modify(|count| *count += 1).or_insert(1);
+        let number = if count > 1 { format!(" ({count})") } else { String::new() };
+        *key = format!("{}{number}", one_line(key));
     }
-    lines.join("\n") + "\n"
 }
 
 /// `value` with three significant digits, or more if its whole part has them.
@@ -122,40 +97,91 @@ fn rounded(value: f64) -> String {
     format!("{value:.*}", decimals as usize)
 }
 
-/// How `now` differs from the stored snapshot of `test`, verdicts first. `now` is `None` if the test no longer exists.
-pub(super) fn differences(test: &Test, now: Option<&Judged>, args: &TestArgs) -> anyhow::Result<Vec<String>> {
+/// Splits `147 ms (139 to 158)` into `147 ms` and the ends of its range.
+fn split_range(text: &str) -> Option<(&str, (f64, f64))> {
+    let (value, range) = text.strip_suffix(')')?.rsplit_once(" (")?;
+    let (low, high) = range.split_once(" to ")?;
+    Some((value, (low.parse().ok()?, high.parse().ok()?)))
+}
+
+/// How `now` differs from the stored snapshot of `test`. `now` is `None` if the test no longer exists.
+pub(super) fn differences(test: &Test, now: Option<&Judged>, args: &TestArgs) -> anyhow::Result<Differences> {
     let place = test.snapshot.display();
     let stored = match fs::read(&test.snapshot) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            return Ok(Vec::from_iter(test.needs_snapshot.then(|| format!("there is no snapshot at {place}"))));
+            return Ok(Differences::of(test.needs_snapshot.then(|| format!("there is no snapshot at {place}"))));
         }
         read => read.and_then(sim_core::text::decode).with_context(|| format!("cannot read {place}"))?,
     };
     if let Err(newer @ FormatError::Newer(_)) = reports::snapshot::check_format(&stored) {
         return Err(newer).context(place.to_string());
     }
-    let Some(now) = now else { return Ok(vec!["this snapshot belongs to no test".to_owned()]) };
+    let Some(now) = now else { return Ok(Differences::of(Some("this snapshot belongs to no test".to_owned()))) };
 
-    let mut stored = entries(&stored);
-    let has_same_seed = stored.iter().find(|entry| entry.key == SEED).map(|entry| entry.value == now.seed.to_string());
-    if args.update && has_same_seed != Some(true) {
-        return Ok(vec!["the snapshot is of another seed or release".to_owned()]);
-    }
+    let mut stored = lines(&stored);
+    let tolerance = args.tolerance.fraction();
+    let size = stored.iter().find(|(key, _)| key == REPLICATIONS).and_then(|(_, size)| size.parse().ok());
+    let Some(size) = size.filter(|size| *size > 0) else {
+        return Ok(Differences { changes: earlier::compare(stored, now, tolerance), example: None, is_earlier: true });
+    };
 
-    let mut now = entries(&if has_same_seed.is_some() { text(now) } else { earlier_text(now) });
-    let uses_ranges = has_same_seed == Some(false);
-    if uses_ranges {
-        for entries in [&mut stored, &mut now] {
-            entries
-                .retain(|entry| ![SEED, "incidents"].contains(&entry.key.as_str()) && !entry.key.starts_with(INCIDENT));
-        }
-    }
-    Ok(comparison::compare(&stored, &now, args.tolerance.fraction(), uses_ranges))
+    stored.retain(|(key, _)| key != REPLICATIONS);
+    Ok(compare((&stored, size), now, tolerance))
 }
 
-fn entries(text: &str) -> Vec<Entry> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim).filter(|line| !line.is_empty());
-    lines.map(Entry::parse).filter(|entry| entry.key != "format").collect()
+fn lines(text: &str) -> Vec<Line> {
+    let mut found = Vec::new();
+    for line in text.trim_start_matches('\u{feff}').lines().map(str::trim) {
+        let (key, value) = line.rsplit_once(": ").unwrap_or((line, ""));
+        if !line.is_empty() && !line.starts_with("# ") && key != "format" {
+            found.push((key.to_owned(), value.to_owned()));
+        }
+    }
+    found
+}
+
+/// Compares the `stored` lines, which describe `size` replications, with the test as it is `now`.
+fn compare((stored, size): (&[Line], usize), now: &Judged, tolerance: f64) -> Differences {
+    let verdicts = verdicts(now, false);
+    let all: Vec<Series> = series::sections(&now.records).into_iter().flatten().collect();
+    let mut unmatched: BTreeMap<&String, &String> = stored.iter().map(|(key, value)| (key, value)).collect();
+
+    let mut found = Differences::default();
+    for (key, new) in &verdicts {
+        match unmatched.remove(key) {
+            Some(old) if old == new => {}
+            Some(old) => found.changes.push(format!("{key}: {old} → {new}")),
+            None => found.changes.push(format!("added: {key}: {new}")),
+        }
+    }
+
+    for series in &all {
+        let key = &series.key;
+        let Some(new) = Figure::of(series) else { continue };
+        let line = unmatched.remove(key);
+        let old = line.and_then(|line| Figure::parse(line, size));
+        let change = match (line, &old) {
+            (Some(line), Some(old)) => old.moved_to(series, tolerance).map(|to| (format!("{key}: {line} → {new}"), to)),
+            (Some(line), None) => Some((format!("{key}: {line} → {new}"), new.median())),
+            (None, _) if key.starts_with(INCIDENT) || !new.is_more_than_chance(size) => None,
+            (None, _) if series.is_harm => Some((format!("{key}: none → {new}"), new.median())),
+            (None, _) => Some((format!("added: {key}: {new}"), new.median())),
+        };
+        if let Some((text, value)) = change {
+            found.changes.push(text);
+            found.example = found.example.or_else(|| series.nearest(value));
+        }
+    }
+
+    let of_harm: BTreeSet<&String> = all.iter().filter(|series| series.is_harm).map(|series| &series.key).collect();
+    for (key, line) in stored.iter().filter(|(key, _)| unmatched.contains_key(key)) {
+        match Figure::parse(line, size) {
+            Some(old) if key.starts_with(INCIDENT) || !old.is_more_than_chance(now.records.len()) => {}
+            _ if key.starts_with(HARM) || of_harm.contains(key) => found.changes.push(format!("{key}: {line} → none")),
+            _ => found.changes.push(format!("removed: {key}: {line}")),
+        }
+    }
+    found
 }
 
 /// Makes the snapshot at `place` equal to `now`, if it is missing or `has_changed`. Returns what was done.
