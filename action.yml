@@ -71,6 +71,23 @@ runs:
       with:
         path: ${{ steps.download.outputs.folder }}
         key: ${{ steps.download.outputs.cache-key }}
+    - name: Locate the stored runs
+      id: runs
+      if: inputs.command == 'test'
+      shell: bash
+      run: python3 -B "$GITHUB_ACTION_PATH/action/cache.py" locate
+      env:
+        INPUT_PATHS: ${{ inputs.paths }}
+        INPUT_ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_WORKING_DIRECTORY: ${{ inputs.working-directory }}
+    - name: Restore the stored runs
+      id: restore
+      if: steps.runs.outputs.folder != ''
+      uses: actions/cache/restore@v5
+      with:
+        path: ${{ steps.runs.outputs.folder }}
+        key: ${{ steps.runs.outputs.prefix }}
+        restore-keys: ${{ steps.runs.outputs.prefix }}
     - name: Run gameday
       id: run
       if: inputs.command != 'install'
@@ -84,6 +101,23 @@ runs:
         INPUT_WORKING_DIRECTORY: ${{ inputs.working-directory }}
         INPUT_BASE: ${{ inputs.base }}
         INPUT_FAIL_ON_INCONCLUSIVE: ${{ inputs.fail-on-inconclusive }}
+    # The runs are saved after a failure too, because the commit that fixes one test leaves the others unchanged.
+    - name: Name the stored runs
+      id: entry
+      if: ${{ !cancelled() && steps.runs.outputs.folder != '' }}
+      continue-on-error: true
+      shell: bash
+      run: python3 -B "$GITHUB_ACTION_PATH/action/cache.py" name
+      env:
+        FOLDER: ${{ steps.runs.outputs.folder }}
+        PREFIX: ${{ steps.runs.outputs.prefix }}
+        RESTORED: ${{ steps.restore.outputs.cache-matched-key }}
+    - name: Save the stored runs
+      if: ${{ !cancelled() && steps.entry.outputs.key != '' }}
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ steps.runs.outputs.folder }}
+        key: ${{ steps.entry.outputs.key }}
     # Only this script gets the token. It also runs after a failure, so that no earlier result stays on display.
     - name: Update the comment
       id: comment

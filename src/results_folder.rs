@@ -291,7 +291,7 @@ fn replaceable_files(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<Path
     if place.metadata().is_ok_and(|metadata| !metadata.is_dir()) {
         bail!("{shown} is a file; --out must be a folder");
     }
-    if is_free(place).with_context(|| format!("cannot read {shown}"))? {
+    if is_free(place, wanted).with_context(|| format!("cannot read {shown}"))? {
         return Ok(BTreeSet::new());
     }
     match (kind(place), wanted) {
@@ -324,13 +324,15 @@ fn replaceable_files(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<Path
 }
 
 /// Whether `place` is missing or empty, apart from an empty `cells` folder that another process may just have created.
-fn is_free(place: &Path) -> io::Result<bool> {
+/// For tests, that folder may be full, because a CI job restores it from its cache.
+fn is_free(place: &Path, kind: Kind) -> io::Result<bool> {
     let mut entries = match fs::read_dir(place) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(true),
         read => read?,
     };
     let is_empty = |folder: &Path| fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none());
-    Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "cells" && is_empty(&entry.path()))))
+    let is_store = |entry: fs::DirEntry| entry.file_name() == "cells" && (kind == Kind::Tests || is_empty(&entry.path()));
+    Ok(entries.all(|entry| entry.is_ok_and(is_store)))
 }
 
 /// The manifest or plan at `path`, if it exists and gameday wrote it.

@@ -32,6 +32,7 @@ jobs:
           token: ${{ secrets.CHECKOUT_TOKEN || github.token }}
       - name: Test scenarios
         # gameday's repository is the Action: either a submodule or copy in .gameday/, or OWNER/REPO@REF.
+        # It caches the simulated runs, so an unchanged scenario is not simulated again.
         uses: ./.gameday
         with:
           command: test
@@ -48,4 +49,5 @@ jobs:
           path: |
             results/
             !results/**/remedies.diff
+            !results/tests/cells/
             junit.xml

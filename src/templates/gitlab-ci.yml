@@ -15,9 +15,14 @@ gameday:
   image: rust:1.95
   timeout: 1h
   cache:
-    key: gameday
-    paths: [.gameday-build/]
-    when: always
+    - key: gameday
+      paths: [.gameday-build/]
+      when: always
+    # With the runs of the last job, an unchanged scenario is not simulated again.
+    - key: gameday-runs-$CI_COMMIT_REF_SLUG
+      fallback_keys: [gameday-runs-$CI_DEFAULT_BRANCH]
+      paths: [results/tests/cells/]
+      when: always
   before_script:
     # Build gameday from its submodule or copy in .gameday/, unless the cache has this version of it.
     - version=$(git rev-parse --verify HEAD:.gameday)
@@ -38,6 +43,6 @@ gameday:
     when: always
     paths: [results/]
     # The patch of an audit quotes your files, so it can contain secrets.
-    exclude: [results/**/remedies.diff]
+    exclude: [results/**/remedies.diff, results/tests/cells/**/*]
     reports:
       junit: junit.xml

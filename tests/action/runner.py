@@ -10,7 +10,6 @@ import subprocess
 import threading
 import urllib.parse
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from pathlib import Path
 
 TOKEN = "mock-token"
 BOT = "github-actions[bot]"
@@ -107,6 +106,23 @@ class Job:
         condition = step.get("if", "'always'")
         return (self.passed or "cancelled()" in condition) and evaluate(condition, context)
 
+    def restore(self, path, key, restore_keys=None):
+        """Restores the entry `key`, or else the newest one whose key starts with `restore_keys`."""
+        version = urllib.parse.quote(path, safe="")
+        entries = sorted(self.cache.glob(f"{restore_keys}*") if restore_keys else [], key=lambda own: -own.stat().st_mtime)
+        for entry in [self.cache / key, *entries]:
+            if (entry / version).exists():
+                shutil.copytree(entry / version, self.workspace / path, dirs_exist_ok=True)
+                return {"cache-matched-key": entry.name}
+        return {}
+
+    def save(self, path, key):
+        """An entry never changes once it is saved."""
+        entry = self.cache / key / urllib.parse.quote(path, safe="")
+        if (self.workspace / path).exists() and not entry.exists():
+            shutil.copytree(self.workspace / path, entry)
+        return {}
+
     def action(self, inputs, binary=None, skipped=()):
         """Runs action.yml. To save time, a test can skip steps by their id, and supply the installed `binary`."""
         action = load((self.source / "action.yml").read_text())
@@ -119,15 +135,12 @@ class Job:
             if not self.is_due(step, context) or step.get("id") in skipped:
                 continue
             if "uses" in step:
-                path, key = (expand(step["with"][name], context) for name in ("path", "key"))
-                entry = self.cache / key / urllib.parse.quote(path, safe="")
-                ends = {"actions/cache/restore": (entry, path), "actions/cache/save": (path, entry)}
-                origin, destination = ends[step["uses"].partition("@")[0]]
-                if Path(origin).exists():
-                    shutil.copytree(origin, destination)
-                continue
-            variables = {name: expand(value, context) for name, value in step["env"].items()}
-            outputs = self.shell(step["run"], {"GITHUB_ACTION_PATH": self.source, **variables})
+                nested = {"actions/cache/restore": self.restore, "actions/cache/save": self.save}
+                given = {name.replace("-", "_"): expand(value, context) for name, value in step["with"].items()}
+                outputs = nested[step["uses"].partition("@")[0]](**given)
+            else:
+                variables = {name: expand(value, context) for name, value in step["env"].items()}
+                outputs = self.shell(step["run"], {"GITHUB_ACTION_PATH": self.source, **variables})
             context.update({f"steps.{step.get('id')}.outputs.{name}": value for name, value in outputs.items()})
         self.verdict = expand(action["outputs"]["verdict"]["value"], context)
         return self

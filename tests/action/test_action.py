@@ -301,6 +301,50 @@ class Verdicts(Case):
         self.assert_fails(self.judged(REVIEW, event="merge_group"), "inconclusive", "did not pass")
 
 
+class StoredRuns(Case):
+    def fresh_job(self, inputs=None):
+        """Runs the Action on a new checkout. Returns the job, and the number of runs that it simulated."""
+        self.git("clean", "-fdx")
+        job = self.judged(inputs)
+        # A restored file keeps its time, and a simulated one is newer than the event that started the job.
+        start = (self.home / "event.json").stat().st_mtime_ns
+        return job, sum(path.stat().st_mtime_ns >= start for path in self.workspace.rglob("*.cell"))
+
+    def test_a_second_job_simulates_only_what_has_changed(self):
+        self.commit({"scenarios/other.ron": FAILING})
+        for inputs in ({}, {"working-directory": "scenarios", "arguments": "--out=mine --cap 8"}):
+            self.assertGreater(self.fresh_job(inputs)[1], 8)
+            entries = list((self.home / "cache").iterdir())
+
+            job, simulated = self.fresh_job(inputs)
+            self.assert_fails(job, "fail", "did not pass")
+            self.assertEqual((simulated, list((self.home / "cache").iterdir())), (0, entries))
+
+        self.commit({"scenarios/other.ron": SCENARIO.replace("1ms", "2ms")})
+        job, simulated = self.fresh_job()
+        self.assert_passes(job)
+        self.assertEqual(simulated, 200)
+
+    def test_a_damaged_or_stale_cache_only_costs_time(self):
+        damages = [
+            lambda text: text[: len(text) // 2],
+            lambda text: text.replace("1", "2"),
+            lambda text: text.replace('"replications":1', '"replications":9').replace("ok_share\t", "ok_share\t1"),
+            lambda text: text.replace("format\t3", "format\t99"),
+            lambda text: text.replace("sources\t", "sources\t0"),
+        ]
+        self.commit({"scenarios/shop.ron": FAILING})
+        for damage in damages:
+            shutil.rmtree(self.home / "cache", ignore_errors=True)
+            first, runs = self.fresh_job()
+            for path in (self.home / "cache").glob("*/*/*"):
+                path.write_text(damage(path.read_text()))
+                os.utime(path, (0, 0))
+
+            job, simulated = self.fresh_job()
+            self.assertEqual((job.verdict, job.summary, simulated), ("fail", first.summary, runs), job.log)
+
+
 class Comments(Case):
     def test_one_comment_follows_the_result(self):
         self.commit({"scenarios/shop.ron": FAILING})
@@ -389,6 +433,17 @@ class Templates(Case):
         self.commit({".gameday/Cargo.toml": "# 2", "scenarios/shop.ron": SCENARIO})
         write(self.home / "broken-build", "")
         self.assertEqual((self.gitlab([]), len(self.builds())), (1, 2))
+
+    def test_the_gitlab_job_reuses_the_runs_that_it_caches(self):
+        self.commit({".gameday/Cargo.toml": "# 1"})
+        self.assertEqual(self.gitlab([]), 0)
+        (job,) = load(template("--gitlab")).values()
+        kept = [cache["paths"].strip("[]") for cache in job["cache"]]
+        self.git("clean", "-fdx", *(f"--exclude={path}" for path in kept))
+        times = {path: path.stat().st_mtime_ns for path in self.workspace.rglob("*.cell")}
+
+        self.assertEqual((self.gitlab([]), len(times)), (0, 200))
+        self.assertEqual({path: path.stat().st_mtime_ns for path in self.workspace.rglob("*.cell")}, times)
 
     def test_the_gitlab_review_needs_a_base_and_a_pass(self):
         base = self.commit({".gameday/Cargo.toml": "# 1"})
