@@ -193,6 +193,10 @@ impl gameday_experiments::study::Progress for StudyReporter {
         }
     }
 
+    fn found(&self, change: &str, set: &[String]) {
+        self.note(&format!("Best so far, not yet confirmed: {change}\n   {}", crate::shell_command::options(set)));
+    }
+
     fn advanced(&self, share: f64, events: u64) {
         let Ok(mut state) = self.state.lock() else { return };
         if events == 0 && share == 1.0 {

@@ -154,7 +154,8 @@ pub(crate) struct AdviseArgs {
     /// Wall-clock time limit for the whole command; when it expires, the results so far are reported
     #[arg(long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
     pub(crate) budget: SimDuration,
-    /// Maximum number of runs, besides those that confirm the answer [default: as many as fit in a few minutes]
+    /// Maximum number of runs, besides those that confirm the answer [default: about half a CPU minute, or a few
+    /// minutes if that finds no fix]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) runs: Option<u64>,
     /// Additional candidate changes: a list (path=a,b,c) or a range (path=1..5); repeatable

@@ -118,3 +118,28 @@ fn the_one_hour_latency_assigned_to_failed_requests_is_not_printed() {
         scratch.code_and_output(&["advise", "shop.ron", "--runs", "10", "-q", "--goal", "min latency_all.p99"]);
     assert!(code == 0 && text.contains("n/a (failed requests)") && !text.contains("3600000"), "{text}");
 }
+
+/// No single retry helps enough, because the monkey kills a pod of another service in each replication.
+#[test]
+fn a_fix_for_random_crashes_retries_every_call_with_a_warning_and_passes_the_test() {
+    let link = |from: usize| {
+        let call =
+            if from < 5 { format!(r#"Call(to: "s{}", policies: [Timeout("1s")])"#, from + 1) } else { String::new() };
+        format!(r#""s{from}": (replicas: 3, workers: None, endpoints: {{ "get": [Work("1ms"), {call}] }}),"#)
+    };
+    let services: String = (0..6).map(link).collect();
+    let scenario = format!(
+        r#"Scenario(name: "Chain", duration: "2min", services: {{ {services} }},
+            workloads: {{ "users": (to: "s0", rate: "10/s") }},
+            faults: [(what: Crash, target: (count: 1), when: At("30s"), lasts: "60s")],
+            expect: [(slo: "users", good: "99.9%", within: "1s")])"#
+    );
+    let scratch = Scratch::new("advise-crashes", "chain.ron", &scenario);
+    scratch.expect(99, "test chain.ron");
+
+    let output = scratch.expect(0, "advise chain.ron --save fixed.ron");
+    let text = Vec::from_iter(output.split_whitespace()).join(" ");
+    assert!(text.contains("Best so far, not yet confirmed: ") && text.contains("retry every call"), "{text}");
+    assert!(text.contains("the call must be safe to repeat"), "{text}");
+    scratch.expect(0, "test fixed.ron --fail-on-inconclusive");
+}

@@ -8,6 +8,10 @@ pub trait Progress: Sync {
     /// Reports further progress. `share` is the number of replications completed since the last report, and may be a
     /// fraction. `events` is the number of events that this took, or zero if a stored result was reused.
     fn advanced(&self, _share: f64, _events: u64) {}
+
+    /// Reports the best change that a search has found so far, and the overrides that apply it.
+    #[doc(hidden)]
+    fn found(&self, _change: &str, _set: &[String]) {}
 }
 
 /// Ignores progress.

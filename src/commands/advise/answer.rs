@@ -42,6 +42,9 @@ fn answer(recommendation: &Recommendation, args: &AdviseArgs) -> Answer {
     };
     let mut answer = Answer::new(outcome.verdict, label, &headline);
     text::shortcomings(recommendation).iter().skip(1).take(1).for_each(|own| answer.reason("Not met", own));
+    if outcome.repeats_calls {
+        answer.reason("Warning", text::REPEATS_CALLS);
+    }
 
     let facts = worst_incident_facts(&recommendation.baseline);
     if facts.is_empty() {

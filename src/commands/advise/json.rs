@@ -74,6 +74,7 @@ fn outcome(outcome: &Outcome) -> Map<String, Value> {
         "conditions": outcome.conditions,
         "run_replications": outcome.run_replications,
         "gives_up": outcome.gives_up,
+        "repeats_calls": outcome.repeats_calls,
         "meets_slo": outcome.meets_slo(),
         "meets_checks": outcome.meets_checks(),
         "checks": outcome.checks.iter().map(check).collect::<Vec<_>>(),

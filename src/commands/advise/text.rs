@@ -16,6 +16,9 @@ const RUNS_LEAST: u64 = 8;
 /// The maximum number of rejected candidate changes that are listed in each category: unsafe, and not testable.
 const REJECTIONS_LISTED: usize = 3;
 
+pub(super) const REPEATS_CALLS: &str = "a retry or a hedge sends a call again, so the call must be safe to repeat. \
+    For example, a payment needs an idempotency key";
+
 /// Formats the complete `advise` output for a terminal that is `columns` wide.
 pub(super) fn describe(recommendation: &Recommendation, columns: usize) -> String {
     let paragraph = |sentences: Vec<String>| -> String {
@@ -134,6 +137,9 @@ pub(super) fn achievements(recommendation: &Recommendation) -> Vec<String> {
         false => format!("Harm that remains with it, per run: {}.", remaining.join(", ")),
     });
     sentences.extend((!best.gives_up.is_empty()).then(|| format!("It gives up {}.", best.gives_up.join(" and "))));
+    if recommendation.outcomes.iter().any(|outcome| outcome.repeats_calls) {
+        sentences.push(format!("Warning: {REPEATS_CALLS}."));
+    }
     sentences
 }
 

@@ -42,12 +42,13 @@ fn advise_tries_the_failing_checks_service_first_and_counts_the_untested_changes
     assert!(text.contains(&format!("{untested} changes were not tested.")), "{text}");
 }
 
-/// A progress listener that sets its stop flag once more than the given number of runs have been planned.
+/// A progress listener that sets its stop flag once more than this many thousandths of a run are done.
 struct StopAfter(AtomicU64, AtomicBool);
 
 impl Progress for StopAfter {
-    fn planned(&self, cells: usize) {
-        let left = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(cells as u64));
+    fn advanced(&self, share: f64, _: u64) {
+        let done = (1e3 * share) as u64;
+        let left = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(done));
         self.1.fetch_or(left.is_err(), Ordering::Relaxed);
     }
 }
@@ -55,7 +56,7 @@ impl Progress for StopAfter {
 fn recommend(scratch: &Scratch, set: &str, stop_after: u64) -> Option<Recommendation> {
     let mut request = Request::of_scenario(scratch.0.join("system.ron").to_str().unwrap());
     request.set.push(set.to_owned());
-    let stop = StopAfter(stop_after.into(), false.into());
+    let stop = StopAfter((1_000 * stop_after).into(), false.into());
     let candidates = request.candidates(&[], &stop.1).unwrap();
     let plan = candidates.plan().clone();
     assert_eq!(plan.points.len(), 1, "no change is loaded before it is tested");

@@ -22,9 +22,11 @@ mod goal;
 mod ranking;
 mod release_promotion_check;
 mod report;
+mod reserved_progress;
 mod runner;
 mod suspect_services;
 
+use std::cell::Cell;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -44,12 +46,16 @@ use self::ranking::Ranking;
 pub use self::report::{
     Advice, CheckResult, ExtraCost, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
+use self::reserved_progress::ReservedProgress;
 use self::runner::Runner;
 use super::definition::Request;
 use super::execute::Work;
 
-/// The default budget of `gameday advise`, in simulation events. Simulating this many takes a few minutes on two cores.
-const EVENTS: u64 = 1_500_000_000;
+/// The default budgets of `gameday advise`, in simulation events. The first takes about half a CPU minute. The second
+/// takes a few minutes, and is used only if the first finds no fix.
+const EVENTS: [u64; 2] = [180_000_000, 1_500_000_000];
+/// Each budget has at least three runs per candidate. For the first, that counts up to this many runs.
+const FIRST_RUNS_MAX: u64 = 300;
 /// The most replications of each candidate in the first round.
 const FIRST_MAX: u64 = 10;
 /// Two effects count as equal if they differ by less than this fraction of the largest effect.
@@ -77,9 +83,15 @@ impl Request {
         let base = configs.baseline.clone();
         let Some(first) = simulate(&base, 1, work.stop) else { return Ok(None) };
         let points = 1 + offers.all.len() as u64;
-        let default = (EVENTS / first.run.results.events.max(1)).max(3 * points);
-        let planned = runs(default, 0);
-        let mut each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
+        let [quick, thorough] = EVENTS.map(|events| events / first.run.results.events.max(1));
+        let thorough = thorough.max(3 * points);
+        let default = Cell::new(quick.max(FIRST_RUNS_MAX.min(3 * points)));
+        let planned = runs(default.get(), 0);
+        let first_round = |planned: u64| (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
+        let mut each = first_round(planned);
+
+        let progress = ReservedProgress::new(work.progress);
+        let work = &Work { progress: &progress, ..*work };
 
         let reported = configs.plan.metrics.len();
         let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.assessment);
@@ -123,15 +135,32 @@ impl Request {
         let standing = if is_default { goal::choose(&mut runner, &criteria, &baseline) } else { Standing::Curable };
         criteria.set_targets(&runner, is_default);
 
-        let budget = |spent: u64| runs(default, spent).saturating_add(extra);
+        let budget = |spent: u64| runs(default.get(), spent).saturating_add(extra);
         let mut trial = CandidateSearch::new(offers, runner, criteria, &budget);
-        let mut probability = None;
-        if standing != Standing::Well && overload.is_none() && !trial.runner.is_stopped() {
-            probability =
-                trial.search(candidate_order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline), each)?;
+        let has_work = standing != Standing::Well && overload.is_none();
+        loop {
+            let mut probability = None;
+            if has_work && !trial.runner.is_stopped() {
+                progress.reserve(trial.runs.try_into().unwrap_or(usize::MAX));
+                let ordered = candidate_order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline);
+                probability = trial.search(ordered, each)?;
+            }
+            let ranking = trial.rank(&baseline, reported)?;
+
+            let before = trial.runs;
+            let is_fixed = ranking.outcomes.first().is_some_and(|outcome| outcome.is_acceptable);
+            let was_quick = default.replace(thorough) < thorough;
+            trial.revise();
+            if !has_work
+                || is_fixed
+                || !was_quick
+                || trial.runs <= before.max(trial.spent())
+                || trial.runner.is_stopped()
+            {
+                return Ok(Some(trial.conclude(ranking, (baseline, overload), standing, probability)));
+            }
+            each = each.max(first_round(trial.runs));
         }
-        let ranking = trial.rank(&baseline, reported)?;
-        Ok(Some(trial.conclude(ranking, (baseline, overload), standing, probability)))
     }
 }
 

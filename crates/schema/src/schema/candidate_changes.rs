@@ -8,6 +8,7 @@ mod late_and_missing_state;
 mod limits;
 mod pod_rules;
 mod quorum_protection;
+mod retries;
 
 use models::rollout::Rollout;
 use models::traffic::Clients;

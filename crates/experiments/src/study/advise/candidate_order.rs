@@ -42,7 +42,7 @@ enum Priority {
     LimitOnChain,
     ReachedLimit,
     OnChain,
-    /// A change to the nodes, the control plane or the operators, which can affect any service.
+    /// A change to the nodes, the control plane, the operators or all calls, which can affect any service.
     Global,
     Unrelated,
 }
@@ -55,6 +55,7 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     let chain = involved(scenario, baseline);
     let limits: BTreeSet<Vec<String>> = scenario.raised_limits().iter().map(|changes| overrides(changes)).collect();
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
+    let everywhere = overrides(&scenario.retries_everywhere());
     let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);
     let is_starved = causes.any(|cause| cause.kind == "node cpu");
     // If the root cause is a workload, also treat the nearest service or component in the causal chain as a root cause,
@@ -62,7 +63,7 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     let root = chain.iter().position(|name| !scenario.workloads.contains_key(name)).unwrap_or(0);
     let priority = |offer: &Offer| {
         let Level { label, settings } = &offer.change;
-        let part = part_of(&settings[0], &parts);
+        let part = part_of(&settings[0], &parts).filter(|_| *settings != everywhere);
         let place = chain.iter().position(|name| Some(name.as_str()) == part);
         // Treat every change to a component as raising a limit, because most of a component's few settings are limits.
         let is_share = shares.contains(settings);

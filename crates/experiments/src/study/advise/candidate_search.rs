@@ -45,6 +45,8 @@ pub(super) struct CandidateSearch<'a> {
     /// The indices of the candidate changes, ordered by relevance to the root cause. This order breaks ties between
     /// equal scores.
     pub(super) order: Vec<usize>,
+    /// The changes that have been announced as the best so far.
+    announced: Vec<usize>,
 }
 
 impl<'a> CandidateSearch<'a> {
@@ -56,7 +58,7 @@ impl<'a> CandidateSearch<'a> {
     ) -> CandidateSearch<'a> {
         let controls = Controls::new(&runner);
         let runs = budget(runner.runs());
-        CandidateSearch { offers, controls, runner, criteria, budget, runs, order: Vec::new() }
+        CandidateSearch { offers, controls, runner, criteria, budget, runs, order: Vec::new(), announced: Vec::new() }
     }
 
     /// Recomputes the run budget, because the number of runs that fit in a time limit depends on how long runs have
@@ -148,6 +150,14 @@ impl<'a> CandidateSearch<'a> {
         best
     }
 
+    /// Announces the best of `points`, unless it has been the best before.
+    pub(super) fn announce(&mut self, points: &[usize]) {
+        if let Some(best) = self.best(points, 1).pop().filter(|best| !self.announced.contains(best)) {
+            self.announced.push(best);
+            self.runner.announce(best);
+        }
+    }
+
     pub(super) fn has_complete_fix(&self) -> bool {
         self.tested().into_iter().map(|point| self.score(point)).any(|score| score.helps() && score.is_complete)
     }
@@ -162,20 +172,22 @@ impl<'a> CandidateSearch<'a> {
             return Ok(None);
         }
         let (mut field, each) = self.halve(screened, each)?;
+        self.announce(&field);
         for _ in 0..ENLARGEMENTS {
             if !self.runner.is_stopped() && !self.has_complete_fix() {
                 let larger = self.enlarge(&self.best(&field, 2));
-                field.extend(self.admit(larger, each)?);
+                self.admit(larger, each, &mut field)?;
             }
         }
         let singles = self.best(&field, PAIRED);
         let pairs = singles.iter().enumerate().flat_map(|(at, a)| singles[..at].iter().map(move |b| (*b, *a)));
         let pairs: Vec<(usize, usize)> = self.remedied().into_iter().chain(pairs).collect();
-        field.extend(self.admit(self.combine(&pairs), each)?);
+        self.admit(self.combine(&pairs), each, &mut field)?;
         if let Some(&first) = self.best(&field, 1).first().filter(|_| !self.has_complete_fix()) {
             let triples: Vec<(usize, usize)> = singles.iter().map(|single| (first, *single)).collect();
-            field.extend(self.admit(self.combine(&triples), each)?);
+            self.admit(self.combine(&triples), each, &mut field)?;
         }
+        self.announce(&field);
         self.select(&self.best(&field, FINALISTS))
     }
 
@@ -193,19 +205,23 @@ impl<'a> CandidateSearch<'a> {
         Ok((field, each))
     }
 
-    /// Adds and runs the `changes` that are valid and new. Uses at most a third of the remaining run budget.
-    fn admit(&mut self, changes: Vec<Level>, each: u32) -> io::Result<Vec<usize>> {
+    /// Runs the `changes` that are valid and not yet in `field`, and adds them to it. Uses at most a third of the
+    /// remaining run budget.
+    fn admit(&mut self, changes: Vec<Level>, each: u32, field: &mut Vec<usize>) -> io::Result<()> {
         let mut added = Vec::new();
         let room = (self.left() / 3).min(self.spare()) / u64::from(each);
         for change in changes {
             if (added.len() as u64) < room
-                && let Some((point, true)) = self.runner.add(change)
+                && let Some((point @ 1.., _)) = self.runner.add(change)
+                && !field.contains(&point)
+                && !added.contains(&point)
             {
                 added.push(point);
             }
         }
         self.extend(&added, each)?;
-        Ok(added)
+        field.extend(added);
+        Ok(())
     }
 
     /// For each candidate in `points`, proposes a larger change to the same settings.

@@ -203,8 +203,10 @@ pub(super) fn offered(Loaded { scenario, .. }: &Loaded) -> Vec<Level> {
     let specific = scenario.specific_changes().into_iter();
     let changes = specific.chain(scenario.candidate_changes()).chain(scenario.cpu_share_changes());
     let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
+    let all = all.chain(Some(scenario.retries_everywhere()).filter(|changes| !changes.is_empty()));
     let describe = |changes: Vec<CandidateChange>| {
-        let about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();
+        let mut about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();
+        about.dedup();
         Level { label: about.join(", and "), settings: overrides(&changes) }
     };
     all.map(describe).collect()

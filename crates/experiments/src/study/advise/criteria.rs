@@ -4,8 +4,6 @@
 //!
 //! A candidate that increases any kind of harm is rejected, because errors and repeated charges have no common unit.
 
-use std::rc::Rc;
-
 use gameday_analysis::assessment::Assessment;
 use gameday_spec::schema::Scenario;
 use sim_core::condition::Condition;
@@ -146,18 +144,9 @@ impl Criteria {
         runner.mean(point, self.incidents) > 0.0
     }
 
-    /// Assesses the first `replications` of `point`.
-    ///
-    /// `gameday run` sees only as many replications as the scenario asks for. If those fail but the whole set does not,
-    /// their assessment is returned, because that is what the user gets after applying the change.
-    pub(super) fn assess(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Rc<Assessment> {
-        let [all, first] = [replications, replications.min(self.own)].map(|count| runner.assess(point, count));
-        if all.is_acceptable() && first.verdict() == Verdict::Fail { first } else { all }
-    }
-
     /// The metric of the first check that the baseline fails.
     pub(super) fn failed_check(&self, runner: &Runner<'_>) -> Option<usize> {
-        let assessment = self.assess(runner, 0, usize::MAX);
+        let assessment = runner.assess(0, usize::MAX);
         self.checks.iter().find(|rule| rule.status(&assessment) == Status::Missed).map(|rule| rule.metric)
     }
 
@@ -196,7 +185,7 @@ impl Criteria {
     /// Counts the failed checks and the remaining harm of the configuration at `point`, over its first `replications`.
     fn tier(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Tier {
         let values = |point: usize, metric: usize| runner.values(point, metric)[..replications].to_vec();
-        let assessment = self.assess(runner, point, replications);
+        let assessment = runner.assess(point, replications);
         let missed = self.checks.iter().filter(|rule| rule.status(&assessment) == Status::Missed).count();
         let remaining = |harm: &Harm| {
             let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
@@ -227,16 +216,13 @@ impl Criteria {
         let mut reasons = evaded_faults::reasons(runner, point);
         for rule in &self.checks {
             let (before, after) = runner.paired(point, rule.metric);
-            let of_first = |n: usize| shift(metrics[rule.metric].label(), rule.metric, &before[..n], &after[..n]);
-            let status = |point: usize, n: usize| rule.status(&runner.assess(point, n));
-            let breaks = |n: &usize| status(point, *n) > status(0, *n);
+            let moved = || shift(metrics[rule.metric].label(), rule.metric, &before, &after);
+            let status = |point: usize| rule.status(&runner.assess(point, after.len()));
             let shortfalls = |values: &[f64]| values.iter().map(|value| rule.shortfall(*value)).collect::<Vec<_>>();
-            if let Some(n) = [after.len(), after.len().min(self.own)].into_iter().find(breaks) {
-                reasons.push(Reason::BreaksCheck(of_first(n)));
-            } else if status(point, after.len()) == Status::Missed
-                && increases(&shortfalls(&before), &shortfalls(&after))
-            {
-                reasons.push(Reason::WorsensCheck(of_first(after.len())));
+            if status(point) > status(0) {
+                reasons.push(Reason::BreaksCheck(moved()));
+            } else if status(point) == Status::Missed && increases(&shortfalls(&before), &shortfalls(&after)) {
+                reasons.push(Reason::WorsensCheck(moved()));
             }
         }
         // If the goal metric improved, skip the regression test for the kind of harm that the goal measures. The goal
@@ -308,7 +294,7 @@ impl Criteria {
     pub(super) fn check_results(&self, runner: &Runner<'_>, point: usize) -> Vec<CheckResult> {
         let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
         let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);
-        let assessment = self.assess(runner, point, usize::MAX);
+        let assessment = runner.assess(point, usize::MAX);
         let result = |rule: &CheckRule| {
             let metric = &runner.configs.plan.metrics[rule.metric];
             let values = runner.values(point, rule.metric);

@@ -17,6 +17,7 @@ impl CandidateSearch<'_> {
         let before = self.spent();
         let mut screened = Vec::new();
         self.screen_group(&ordered.related, (before, each), &mut screened)?;
+        self.announce(&screened);
         let is_short = ordered.related.len() + ordered.unrelated.len() > self.room(before);
         // Skip unrelated candidates if the budget is short and a complete fix is known, because verifying that fix is a
         // better use of runs.

@@ -42,9 +42,7 @@ pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Re
 
     let (metric, standing) = match (loss.or(harm).or(check), p99) {
         (Some(metric), _) => (metric.clone(), Standing::Curable),
-        _ if !criteria.assess(runner, 0, usize::MAX).is_eligible() && !is_slow => {
-            (good_share.clone(), Standing::Curable)
-        }
+        _ if !runner.assess(0, usize::MAX).is_eligible() && !is_slow => (good_share.clone(), Standing::Curable),
         _ if worst.is_none() && good >= 100.0 => (good_share.clone(), Standing::Well),
         (_, Some(p99)) if worst.is_none() && good >= NEARLY_ALL => (p99.clone(), Standing::NearlyWell),
         _ if is_slow => (success_rate(), Standing::Curable),

@@ -104,13 +104,13 @@ impl CandidateSearch<'_> {
         Ok(Ranking { results, metric, mitigations, outcomes, without_change: self.outcome(0, baseline) })
     }
 
-    /// Confirms the acceptable changes in `points` with the sample of a run. The first that holds is the answer, so only
+    /// Judges the changes in `points` that may pass on the sample of a run. The first that holds is the answer, so only
     /// the later ones are limited by the number of runs.
     fn decide(&mut self, points: &[usize]) -> io::Result<()> {
         let mut has_answer = false;
         for &point in points {
             let mut assessment = self.runner.assess(point, usize::MAX);
-            while assessment.is_acceptable()
+            while (assessment.is_acceptable() || assessment.is_undecided())
                 && let Some(more) = Schedule::of_run(None).next(&assessment)
                 && (!has_answer || self.runner.missing(&[point], more) <= self.left())
                 && self.runner.extend(&[point], more)?
@@ -170,8 +170,7 @@ impl CandidateSearch<'_> {
                 },
                 score,
                 gain,
-                is_unproven: is_final
-                    && self.criteria.assess(&self.runner, point, usize::MAX).verdict() != Verdict::Pass,
+                is_unproven: is_final && self.runner.assess(point, usize::MAX).verdict() != Verdict::Pass,
                 has_extra_costs: !self.extra_costs(point, baseline).is_empty(),
                 has_incidents: self.criteria.has_incidents(&self.runner, point),
                 position: self.order.iter().position(|other| *other == point).unwrap_or(point),
@@ -197,7 +196,7 @@ impl CandidateSearch<'_> {
 
     fn outcome(&self, point: usize, baseline: &Results) -> Outcome {
         let sizes = Harm::ALL.iter().map(|harm| (*harm, self.runner.mean(point, self.criteria.metric_of(*harm))));
-        let assessment = self.criteria.assess(&self.runner, point, usize::MAX);
+        let assessment = self.runner.assess(point, usize::MAX);
         let base = self.runner.configs.base();
         let as_written = self.runner.assess(point, base.replications as usize);
         let is_enough = as_written.replications() == base.replications && as_written.verdict() == assessment.verdict();
@@ -207,6 +206,7 @@ impl CandidateSearch<'_> {
             conditions: assessment.conditions().to_vec(),
             is_acceptable: assessment.is_acceptable(),
             gives_up: given_up(base, &self.runner.configs.configurations.get(point).scenario),
+            repeats_calls: self.runner.repeats_calls(point),
             checks: self.criteria.check_results(&self.runner, point),
             harm: sizes.filter(|(_, size)| *size > 0.0).collect(),
             extra_costs: self.extra_costs(point, baseline),

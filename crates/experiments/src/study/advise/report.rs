@@ -107,6 +107,8 @@ pub struct Outcome {
     pub is_acceptable: bool,
     /// What the configuration gives up compared with the baseline, such as redundancy, as clauses.
     pub gives_up: Vec<String>,
+    /// Whether the configuration adds a retry or a hedge, so that some call must be safe to repeat.
+    pub repeats_calls: bool,
     /// The scenario's checks.
     pub checks: Vec<CheckResult>,
     /// Each kind of harm that occurs, with its mean size per replication.
@@ -143,9 +145,6 @@ pub struct CheckResult {
     /// The unit of the value.
     pub unit: String,
     /// The check's value over all replications, or `None` if the metric has no observations.
-    ///
-    /// `gameday run` may use only the first few of these replications. If the check fails on those but not on all, this
-    /// is the value in those first replications.
     pub value: Option<f64>,
     /// The check's verdict.
     pub verdict: Verdict,

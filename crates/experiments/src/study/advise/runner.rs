@@ -7,6 +7,9 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::{Assessment, Evidence, assess};
+use gameday_spec::layout::each_call;
+use gameday_spec::schema::Scenario;
+use models::spec::CallPolicy;
 
 use super::configurations::ConfigurationSet;
 use crate::study::execute::assessment;
@@ -36,6 +39,20 @@ impl<'a> Runner<'a> {
 
     pub(super) fn is_stopped(&self) -> bool {
         self.work.stop.load(Ordering::Relaxed)
+    }
+
+    /// Tells the user that `point` is the best change so far.
+    pub(super) fn announce(&self, point: usize) {
+        let Level { label, settings } = self.change(point);
+        let caveat = if self.repeats_calls(point) { " (only if the calls are safe to repeat)" } else { "" };
+        self.work.progress.found(&format!("{label}{caveat}"), settings);
+    }
+
+    /// Whether the configuration `point` sends some call again in more cases than the baseline does.
+    pub(super) fn repeats_calls(&self, point: usize) -> bool {
+        let changed = repetitions(&self.configs.configurations.get(point).scenario);
+        let before = repetitions(self.configs.base());
+        changed.iter().flatten().zip(before.iter().flatten()).any(|(changed, before)| changed > before)
     }
 
     /// Calls `add` with the configuration set and the stop flag, then creates an empty sample list for each new
@@ -109,6 +126,27 @@ impl<'a> Runner<'a> {
     pub(super) fn change(&self, point: usize) -> &Level {
         &self.configs.plan.points[point].levels[0]
     }
+}
+
+/// For each call: how often it can be retried, on how many kinds of failure, and whether it is hedged.
+fn repetitions(scenario: &Scenario) -> Vec<[usize; 3]> {
+    let mut all = Vec::new();
+    each_call(scenario, &mut |_, _, policies| {
+        let mut counts = [0; 3];
+        for policy in policies {
+            match policy {
+                CallPolicy::Retry(retry) if retry.attempts > 1 => {
+                    counts[0] += retry.attempts as usize;
+                    counts[1] += retry.on.len() + retry.retry_on.len();
+                }
+                CallPolicy::RetryScript(_) => counts[0] += 1,
+                CallPolicy::Hedge(_) => counts[2] += 1,
+                _ => {}
+            }
+        }
+        all.push(counts);
+    });
+    all
 }
 
 /// The mean of the values that are defined, or NaN if there are none.

@@ -151,12 +151,10 @@ impl Settings for Leader {
             candidates.push(CandidateChange::new("reads", "Leader", "reads from the leader only"));
         }
         if let Failover::After(After(wait)) = self.failover {
-            let soon = wait / 3;
-            candidates.push(CandidateChange::new(
-                "failover",
-                format!("After(\"{soon}\")"),
-                format!("failover after {soon}"),
-            ));
+            for soon in [wait / 3, wait / 10] {
+                let value = format!("After(\"{soon}\")");
+                candidates.push(CandidateChange::new("failover", value, format!("failover after {soon}")));
+            }
         }
         if self.synchronous == Synchronous::Nobody {
             candidates.push(CandidateChange::new("synchronous", "Any(1)", "synchronous replication to one follower"));
