@@ -1,9 +1,14 @@
 //! The root cause analysis of an incident, as plain data: a chain of causes, each with its supporting measurements.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+
+/// The table of [`Results`](crate::results::Results) that explains the failed checks without an incident. Each row has
+/// the name of a `check`, and its [`Why`] as JSON.
+#[doc(hidden)]
+pub const CHECK_CAUSES: &str = "check_causes";
 
 /// The root cause analysis of an incident.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Why {
     /// The causal chain, from the symptom that clients saw to the root cause. Empty if no single cause dominates.
     pub chain: Vec<Cause>,
@@ -19,7 +24,7 @@ pub struct Why {
 }
 
 /// One link in a causal chain.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cause {
     /// The kind of cause, such as "overload", "lost node" or "open breaker".
     pub kind: String,
@@ -38,7 +43,7 @@ pub struct Cause {
 
 /// A measurement that supports a cause. Rates are per second, fractions are from 0 to 1, and all values are means over
 /// the incident.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {
     /// Capacity and load while the backlog grew.
@@ -84,7 +89,7 @@ pub enum Evidence {
 
 /// A metastable failure: an incident that sustains itself (Bronson et al., "Metastable Failures in Distributed
 /// Systems", 2021).
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Metastable {
     /// The time from which the incident continued without any external cause, in simulated seconds.
     pub from_s: f64,

@@ -166,6 +166,11 @@ impl<J: Copy> Cgroup<J> {
         self.used_max = used_before + quota.allowance();
     }
 
+    /// The number of jobs that run or wait to run.
+    pub(super) fn jobs(&self) -> usize {
+        self.threads.len() + self.waiting.len()
+    }
+
     /// Whether all event loops are busy, so that a new job must [wait](Cgroup::enqueue).
     #[inline]
     pub(super) fn is_full(&self) -> bool {

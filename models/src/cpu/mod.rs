@@ -341,6 +341,12 @@ impl Cpus {
         spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand
     }
 
+    /// The number of a group's jobs beyond its cores.
+    pub(crate) fn queue_length(&self, id: CgroupId) -> usize {
+        let jobs = self.hosts[id.host as usize].scheduler.group(id.slot).jobs();
+        self.spec(id).cores.map_or(0, |cores| jobs.saturating_sub(cores as usize))
+    }
+
     /// Returns a cgroup's CPU usage from its creation to its last update.
     pub(crate) fn usage(&self, id: CgroupId) -> CpuUsage {
         CpuUsage::between(&Counters::default(), self.hosts[id.host as usize].scheduler.group(id.slot).latest_counters())

@@ -13,6 +13,7 @@ mod call_history;
 mod explain;
 mod observations;
 mod packed_cause;
+mod queued_replicas;
 mod record;
 mod replica_states;
 mod resource_holders;
@@ -25,10 +26,11 @@ pub use observations::Mechanism;
 pub(super) use observations::Observations;
 pub use observations::{DegradedAt, DegradedResponse, Preemption, ReplicationLag};
 pub(super) use packed_cause::Cause;
+pub use queued_replicas::{HotSpot, QueuedReplicas};
 pub(super) use record::WaitOrFailure;
 pub(super) use replica_states::StateLog;
 pub use replica_states::{DeclinedFailover, ReplicaStates};
-pub use resource_holders::{Held, Holder, QueuedReplicas};
+pub use resource_holders::{Held, Holder};
 
 labelled! {
     /// The kind of cause that made a request fail or slowed it down.

@@ -227,7 +227,11 @@ fn an_incident_is_reported_even_if_all_checks_pass() {
     let results = run("outage", &[r#"expect=[(metric: "users.latency.p50", below: "1s")]"#]);
     let title = reports::terminal::summary(&results, 120, true);
     assert!(
-        title.lines().next().unwrap().contains("\u{1b}[33mOne minute down: PASSED (1 of 1 checks), with 1 incident")
+        title
+            .lines()
+            .next()
+            .unwrap()
+            .contains("\u{1b}[33mOne minute down: PASSED (1 of 1 checks passed), with 1 incident")
     );
     assert!(reports::html::report(&results, "", "", "").contains("headline inconclusive"));
     assert!(reports::markdown::summary(&results, "").contains("**Incident from"));

@@ -4,6 +4,7 @@
 
 mod advice;
 mod ci_gates;
+mod hidden_parts;
 mod output;
 mod search;
 

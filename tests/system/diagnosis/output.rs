@@ -29,7 +29,9 @@ fn every_output_format_shows_whether_the_incident_trigger_is_confirmed() {
         let (code, output) = scratch.code_and_output(&command.split_whitespace().collect::<Vec<_>>());
         assert_eq!((code, output.contains("Confirm gameday run shop.ron --confirm-cause")), (0, options.is_empty()));
         for text in [output, scratch.read(&format!("{out}.md")), scratch.read(&format!("{out}/report.html"))] {
-            assert!(text.contains(&format!("fault a ({status})")), "{text}");
+            let is_confirmed = status == "confirmed";
+            assert!(text.contains("fault a") && text.contains("fault a (confirmed)") == is_confirmed, "{text}");
+            assert_eq!(text.contains("Preceded by"), !is_confirmed, "{text}");
         }
         let json: serde_json::Value = serde_json::from_str(&scratch.read(&format!("{out}/summary.json"))).unwrap();
         let incident = &json["troubles"][0];

@@ -9,6 +9,7 @@
 //! | `overload` | Did load, service time or the number of replicas change? |
 //! | `load_sources`, `caches` | Where does the extra load come from? |
 //! | `imbalance` | Why do some replicas get all the load? |
+//! | `hot_spots` | Which shard, key or endpoint does the mean utilisation hide? |
 //! | `connections` | Is a connection limit, a stale address or the keep-alive race behind it? |
 //! | `availability` | Why do replicas not serve? |
 //! | `cold_start` | Has the service scaled to zero? |
@@ -23,7 +24,7 @@
 //! The root cause that explains the most requests is reported. It is certain if it explains at least two thirds of
 //! them, and likely if it explains at least one third. Below that, no root cause is reported. The chain is inferred
 //! from measurements and settings. Only that of lost writes or stale reads also uses the injected faults.
-//! docs/reference/causes.md lists the kinds of cause.
+//! `failed_checks` explains a check that fails without an incident. docs/reference/causes.md lists the kinds of cause.
 
 mod autoscaling;
 mod availability;
@@ -39,7 +40,9 @@ mod containers;
 mod controllers;
 mod cpu;
 mod evidence;
+mod failed_checks;
 mod failed_or_slow_calls;
+mod hot_spots;
 mod imbalance;
 mod load;
 mod load_sources;
@@ -71,9 +74,11 @@ use sim_core::order::Order;
 use sim_core::results::DegradedPeriod;
 use sim_core::root_cause::Why;
 
+pub(super) use self::caches::EXPIRY;
 use self::call_graph::SitePlace;
 pub(super) use self::call_graph::lease_store;
 pub(super) use self::controllers::traffic_label;
+pub(super) use self::failed_checks::explain_check;
 pub(super) use self::resource_holders::{PREEMPTION, grown_connection_holders};
 pub(super) use self::summary::{series, table};
 use super::{Replication, triggers};
@@ -113,7 +118,7 @@ pub fn explain(
             tracing::debug!(rank, limit = EXPLAINED, "not explained: too many worse incidents");
             continue;
         }
-        let mut analysis = Analysis::new(layout, &topology, &places, replication, incident);
+        let mut analysis = Analysis::new(layout, &topology, &places, replication, (incident.from_s, incident.to_s));
         let (mut why, _) = match incident.harm() {
             Harm::Requests => analysis.explain_requests(incident),
             _ => non_request_harm::explain(&mut analysis, replication, incident),
@@ -207,15 +212,15 @@ impl<'a> Analysis<'a> {
         topology: &'a Topology,
         places: &'a [SitePlace],
         replication: &'a Replication,
-        incident: &DegradedPeriod,
+        (from_s, to_s): (Option<f64>, Option<f64>),
     ) -> Analysis<'a> {
         let measure = &replication.measure;
         let steps = &measure.run.steps;
         let at = |seconds: f64| {
             steps.partition_point(|step| step.end.as_secs_f64() - step.length.as_secs_f64() / 2.0 < seconds)
         };
-        let onset = incident.from_s.map_or(0, at);
-        let during = onset..incident.to_s.map_or(steps.len(), at);
+        let onset = from_s.map_or(0, at);
+        let during = onset..to_s.map_or(steps.len(), at);
         Analysis { layout, topology, places, replication, measure, onset, during, counted: None }
     }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use models::component::ComponentId;
 use models::place::RegionId;
 use models::requests::attribution::{
-    DeclinedFailover, DegradationCause, DegradedResponse, Holder, Kind, Part, QueuedReplicas, Repeat, ReplicaStates,
-    ReplicationLag,
+    DeclinedFailover, DegradationCause, DegradedResponse, Holder, HotSpot, Kind, Part, QueuedReplicas, Repeat,
+    ReplicaStates, ReplicationLag,
 };
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
@@ -31,6 +31,8 @@ pub struct StepCauses {
     /// queues at that time.
     pub holders: Vec<(Holder, u64)>,
     pub queues: Vec<(ServiceId, QueuedReplicas)>,
+    /// The services whose queues were at only some replicas. `None` if the queues were not sampled.
+    pub hot_spots: Option<Vec<HotSpot>>,
     /// The services that have replicas in an abnormal state at the end of the sampling interval.
     pub states: Vec<(ServiceId, ReplicaStates)>,
     /// The replicas that lagged too much to become the primary.
@@ -81,13 +83,17 @@ impl Measure {
         *first = at.min(*first);
     }
 
-    /// After the run, copies the degraded responses and replication lags from `world` into the record of each sampling
-    /// interval.
+    /// After the run, copies the degraded responses, hot spots and replication lags from `world` into the record of each
+    /// sampling interval.
     pub(super) fn read_observations(&mut self, world: &World, now: Time) {
         let from = self.measured_from.unwrap_or(Time::MAX);
         let mut degraded = world.degraded_responses(now).filter(|(at, ..)| *at > from).peekable();
         let mut lags = world.replication_lags(now).filter(|(at, ..)| *at > from).peekable();
+        let mut spots = world.hot_spots().iter().filter(|(at, _)| *at > from).peekable();
         for (seen, step) in self.causes.iter_mut().zip(&self.run.steps) {
+            while let Some((_, sample)) = spots.next_if(|(at, _)| *at <= step.end) {
+                seen.hot_spots = Some(sample.clone());
+            }
             let responses = std::iter::from_fn(|| degraded.next_if(|(at, ..)| *at <= step.end));
             seen.degraded = responses.map(|(_, response, count)| (response, count)).collect();
             let sampled = std::iter::from_fn(|| lags.next_if(|(at, ..)| *at <= step.end));

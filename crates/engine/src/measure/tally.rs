@@ -10,8 +10,8 @@ use super::demand::Unsent;
 
 /// Number of [`Outcome`]s.
 const OUTCOMES: usize = Outcome::ALL.len();
-/// Requests hang once one of them has waited this many times as long as the slowest successful request took.
-const HANG_FACTOR: u64 = 2;
+/// By chance, this many requests in flight can be slower than all successful ones, by up to this factor.
+const SLOWEST_BY_CHANCE: (f64, u64) = (2.0, 2);
 
 /// Request counts and latencies over a time interval.
 #[derive(Clone, Debug, Default)]
@@ -115,11 +115,13 @@ impl Tally {
 
     /// The number of requests in flight that have waited longer than the slowest successful request took.
     ///
-    /// By chance, the slowest request of a healthy run can be one that is in flight at the end. It then exceeds the
-    /// others only by a little, so none counts until one has waited [`HANG_FACTOR`] times as long.
+    /// The slowest request of a healthy run can be one that is in flight at the end, so it is zero if
+    /// [chance](SLOWEST_BY_CHANCE) explains them.
     fn hanging(&self) -> f64 {
         let slowest = self.latency.max();
-        if self.waiting.max() > slowest.saturating_mul(HANG_FACTOR) { self.waiting_longer_than(slowest) } else { 0.0 }
+        let count = self.waiting_longer_than(slowest);
+        let (count_max, factor_max) = SLOWEST_BY_CHANCE;
+        if count <= count_max && self.waiting.max() <= slowest.saturating_mul(factor_max) { 0.0 } else { count }
     }
 
     fn waiting_longer_than(&self, nanoseconds: u64) -> f64 {

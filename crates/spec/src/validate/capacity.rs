@@ -70,6 +70,23 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         .collect()
 }
 
+/// The mean CPU time of a request to each endpoint of a service, and the mean time for which it holds a worker, in
+/// seconds. Recorded durations count as zero.
+pub fn endpoint_times(scenario: &Scenario, service: usize) -> Vec<(f64, f64)> {
+    let rates = vec![1.0; scenario.workloads.len()];
+    let traffic = Traffic {
+        scenario,
+        inputs: &Inputs::default(),
+        order: &callees_first(scenario),
+        rates: &rates,
+        share: vec![1.0; scenario.services.len()],
+        tokens: scenario.tokens(rates.iter().copied()),
+    };
+
+    let visits = traffic.visits();
+    visits.range((service, 0)..(service + 1, 0)).map(|(_, visit)| (visit.work, visit.time)).collect()
+}
+
 fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Problem {
     // Round the time down to whole seconds, unless it is within the first minute.
     let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
@@ -148,11 +165,16 @@ struct Traffic<'a> {
 }
 
 impl<'a> Traffic<'a> {
-    fn loads(&self) -> Vec<Load> {
+    fn visits(&self) -> Known<'a> {
         let mut visits = Known::new();
         for &at in self.order {
             visits.insert(at, self.visit(at, &visits));
         }
+        visits
+    }
+
+    fn loads(&self) -> Vec<Load> {
+        let visits = self.visits();
         let mut offered: BTreeMap<Endpoint, f64> = BTreeMap::new();
         for (workload, rate) in self.scenario.workloads.values().zip(self.rates) {
             let targets = workload.targets();

@@ -60,7 +60,7 @@ use std::collections::BTreeSet;
 
 pub use alerts::unmeasured;
 pub use calibration::{calibration_caveats, failed_calibration, load_factor};
-pub use capacity::overloads;
+pub use capacity::{endpoint_times, overloads};
 pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use dependency_cycles::deadlocks;

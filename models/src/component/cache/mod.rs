@@ -41,6 +41,7 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Location, ProcessEvent, Reading,
     Settings, Use,
 };
+use crate::requests::attribution::Mechanism;
 
 /// A cache of responses, keyed by request key. On a miss, the nested steps fetch the response.
 ///
@@ -574,7 +575,12 @@ impl ComponentModel for Caches {
                 Admission::PassOver
             }
             _ => {
+                let has_expired =
+                    self.settings.ttl.is_some() && self.store(env, user.replica).has_expired(now, user.key);
                 let found = self.store(env, user.replica).ask(now, user.key, user.task.word());
+                if has_expired && !matches!(found, Found::Stale { .. }) {
+                    env.note_mechanism(Mechanism::ExpiredEntry);
+                }
                 env.emit(HIT_RATIO, u64::from(matches!(found, Found::Fresh(_) | Found::Stale { .. })));
                 self.found(env, user, found)
             }

@@ -129,6 +129,12 @@ impl Store {
         self.miss(key, request)
     }
 
+    /// Whether the key has a response that has expired.
+    pub(super) fn has_expired(&self, now: Time, key: u64) -> bool {
+        self.entry(key)
+            .is_some_and(|id| self.entries.state(id) == EntryState::Answer && now >= self.entries.expires_at(id))
+    }
+
     /// Repeats a lookup that returned [`Found::Later`]. `waited` is the request's total waiting time so far.
     pub fn ask_again(&mut self, now: Time, key: u64, request: u64, waited: SimDuration) -> Found {
         match (self.ask(now, key, request), self.settings.coalesce) {

@@ -7,7 +7,7 @@ use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId, Task
 use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
-use super::Part;
+use super::{HotSpot, Part};
 use crate::requests::Requests;
 use crate::world::World;
 
@@ -43,6 +43,8 @@ pub enum Mechanism {
     LostWrite(ComponentId),
     /// A fault slows this component down so much that its real servers may not keep up.
     SaturatedServer(ComponentId),
+    /// A lookup misses this cache because its entry has expired.
+    ExpiredEntry(ComponentId),
     /// An autoscaler queries this service for a metric.
     MetricQuery(ServiceId),
     /// The autoscaler of `scaled` gets no value from `source`.
@@ -96,6 +98,7 @@ pub(in crate::requests) struct Observations {
     unsampled: BTreeMap<DegradedResponse, u64>,
     degraded: Vec<(Time, DegradedResponse, u64)>,
     lags: Vec<(Time, ComponentId, ReplicationLag)>,
+    hot_spots: Vec<(Time, Vec<HotSpot>)>,
     preemptions: Vec<Preemption>,
     mechanisms: BTreeMap<Mechanism, Vec<Time>>,
 }
@@ -113,6 +116,10 @@ impl Requests {
         if times.last().is_none_or(|last| at.since(*last) >= MECHANISM_EVERY) {
             times.push(at);
         }
+    }
+
+    pub(super) fn note_hot_spots(&mut self, at: Time, spots: Vec<HotSpot>) {
+        self.observations.hot_spots.push((at, spots));
     }
 
     pub(crate) fn note_preemption(&mut self, at: Time, victim: ReplicaSetId, by: ReplicaSetId) {
@@ -147,6 +154,12 @@ impl World {
     pub fn replication_lags(&self, now: Time) -> impl Iterator<Item = (Time, ComponentId, ReplicationLag)> {
         let earlier = self.requests.observations.lags.iter().copied().filter(move |(at, ..)| *at < now);
         earlier.chain(self.current_replication_lags(now))
+    }
+
+    /// Returns the time of each sample of the queues, with its hot spots.
+    #[doc(hidden)]
+    pub fn hot_spots(&self) -> &[(Time, Vec<HotSpot>)] {
+        &self.requests.observations.hot_spots
     }
 
     /// Returns the times at which each mechanism was at work.

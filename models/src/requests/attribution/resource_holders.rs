@@ -6,8 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_algorithms::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
-use gameday_algorithms::place::RegionId;
+use gameday_algorithms::ids::{CallId, SiteId, TaskId, WorkloadId};
 use sim_core::Time;
 use sim_core::sim::Cx;
 
@@ -44,17 +43,6 @@ pub struct Holder {
     pub is_in_vain: bool,
 }
 
-/// The replicas of a service that have queued requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QueuedReplicas {
-    /// The number of replicas whose queue is longer than a tenth of the longest.
-    pub servers: u32,
-    /// The region of these replicas, if they are all in the same one.
-    pub region: Option<RegionId>,
-    /// The shard of these replicas, if they all serve the same one.
-    pub shard: Option<u16>,
-}
-
 impl World {
     /// Reports the failed attempts since the last sample, the holders of contended resources, and the queues.
     pub(in crate::requests) fn sample_holders(&mut self, cx: &mut Cx<'_, World>) {
@@ -82,9 +70,7 @@ impl World {
             return;
         }
         self.holders(cx.now).into_iter().for_each(|(holder, count)| cx.emit(Fact::Holding { holder, count }));
-        for service in self.servers.services().ids() {
-            self.queues(service).into_iter().for_each(|queues| cx.emit(Fact::Lined { service, lines: queues }));
-        }
+        self.sample_queues(cx);
     }
 
     fn holders(&self, now: Time) -> BTreeMap<Holder, u64> {
@@ -149,25 +135,5 @@ impl World {
             }
             None => replica.is_slow().then(|| self.on_replica(replica_id, Kind::SlowServer)),
         }
-    }
-
-    fn queues(&self, id: ServiceId) -> Option<QueuedReplicas> {
-        let service = &self.servers[id];
-        if service.levels.waiting.value() == 0 {
-            return None;
-        }
-        let replicas = || service.all_replicas().map(|id| &self.servers[id]);
-        let longest = replicas().map(|replica| replica.wait_queue.len()).max()?;
-        let each = replicas().filter(|replica| 10 * replica.wait_queue.len() > longest).map(|replica| QueuedReplicas {
-            servers: 1,
-            region: Some(replica.settings.place.region),
-            shard: (service.upstreams.len() > usize::from(service.subsets()))
-                .then(|| replica.upstream / service.subsets()),
-        });
-        each.reduce(|all, next| QueuedReplicas {
-            servers: all.servers + 1,
-            region: all.region.filter(|_| all.region == next.region),
-            shard: all.shard.filter(|_| all.shard == next.shard),
-        })
     }
 }

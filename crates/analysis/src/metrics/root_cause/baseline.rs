@@ -128,8 +128,13 @@ impl<'a> Analysis<'a> {
     /// Estimates the level at which a rate settled after it rose. The estimate also looks past the end of the analysed
     /// period, because a short period can include sampling intervals from before the rise.
     pub(super) fn settled(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> f64 {
+        rate(&self.during).max(rate(&self.aftermath()))
+    }
+
+    /// A short range of sampling intervals that starts with the last one of the analysed period.
+    pub(super) fn aftermath(&self) -> Range<usize> {
         let last = self.during.end.saturating_sub(1);
-        rate(&self.during).max(rate(&(last..(last + self.opening_steps()).min(self.measure.run.steps.len()))))
+        last..(last + self.opening_steps()).min(self.measure.run.steps.len())
     }
 
     /// Returns evidence of a change if `value` is clearly worse in `steps` than its baseline.

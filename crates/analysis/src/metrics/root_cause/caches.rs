@@ -3,7 +3,7 @@
 use gameday_engine::measure::component_metrics::ReadingMeter;
 use models::component::ComponentId;
 use models::metric_spec;
-use models::requests::attribution::Part;
+use models::requests::attribution::{Mechanism, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
 use models::spec::Component;
@@ -11,12 +11,16 @@ use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::{CHANGED, DROP_POINTS_MIN, change};
 use super::chain::Chain;
-use super::{Analysis, CERTAIN, name, ranked};
+use super::{Analysis, CERTAIN, MENTIONED, name, ranked};
 
 /// A cache with a hit ratio below this percentage is blamed for the load behind it, even if the ratio has not fallen.
 const HIT_RATIO_MIN: f64 = 60.0;
 /// A cache is full if it evicts at least one entry per this many misses.
 const MISSES_PER_EVICTION_MAX: f64 = 2.0;
+/// The kind of cause of a cache whose entries expire.
+pub(in crate::metrics) const EXPIRY: &str = "expiry";
+/// Expiries are usual, and no cause, if they were frequent in this many seconds before an incident.
+const EXPIRY_HISTORY_S: f64 = 60.0;
 
 impl Analysis<'_> {
     /// Looks for a cache whose hit ratio has fallen and whose misses cause the calls from `sites`. Appends it to the
@@ -43,10 +47,42 @@ impl Analysis<'_> {
         })
     }
 
-    fn blame_cold_cache(&self, chain: &mut Chain, id: ComponentId, share: f64, fallen: Evidence) -> bool {
+    fn blame_cold_cache(&self, chain: &mut Chain, id: ComponentId, share: f64, mut fallen: Evidence) -> bool {
         let at = Part::Component(id);
+        // The analysed period can be short, and include an interval from before the fall.
+        if let (Evidence::Changed { during, .. }, Some(meter)) = (&mut fallen, self.hit_ratio(id)) {
+            *during = during.min(self.over(self.aftermath()).mean_of(meter));
+        }
+
         let cause = self.finding("cold cache", at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
-        chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at)
+        let is_new = chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at);
+        if is_new && let Some(expiry) = self.expiry(id) {
+            chain.push(expiry, at);
+        }
+        is_new
+    }
+
+    /// Returns a cause if entries of the cache expired as the problem began, and did so only rarely before.
+    fn expiry(&self, id: ComponentId) -> Option<Cause> {
+        let Component::Cache(cache) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
+        let times = self.measure.cluster.mechanisms.get(&Mechanism::ExpiredEntry(id))?;
+        let from = self.time(self.lead_up(self.onset).start);
+        let earlier = times.partition_point(|at| at.as_secs_f64() < from);
+        let first = times.get(earlier)?.as_secs_f64();
+        // A mechanism is recorded at most once per second.
+        let recent = times[..earlier].iter().filter(|at| at.as_secs_f64() >= from - EXPIRY_HISTORY_S).count();
+        if first > self.time(self.during.end) || recent as f64 > MENTIONED * from.min(EXPIRY_HISTORY_S) {
+            return None;
+        }
+
+        let at = Part::Component(id);
+        let mut evidence = vec![Evidence::Seen(format!("`ttl` is {}", cache.ttl?))];
+        if cache.coalesce.is_none() {
+            evidence
+                .push(Evidence::Seen("`coalesce` is not set, so each request that misses loads the entry".to_owned()));
+        }
+        let claim = format!("the entries of {} expire", name(self.layout, at));
+        Some(Cause { from_s: Some(first), ..self.finding(EXPIRY, at, claim, evidence) })
     }
 
     /// Extends `chain` with a cache that has a low hit ratio and whose misses are most of the service's load. The cause
@@ -57,19 +93,31 @@ impl Analysis<'_> {
         let at = Part::Component(id);
         let cache = name(self.layout, Part::Component(id));
         chain.root().evidence.push(Evidence::Share { share, of: format!("of its load is misses of {cache}") });
-        let hits = self.hit_ratio(id).map_or(f64::NAN, |meter| self.mean_of(meter));
-        if hits.is_nan() || hits >= HIT_RATIO_MIN {
-            return false;
-        }
+        let is_low = self.hit_ratio(id).is_some_and(|meter| self.mean_of(meter) < HIT_RATIO_MIN);
+        is_low && self.low_hit_ratio(id).is_some_and(|cause| chain.push(cause, at))
+    }
+
+    /// Says whether a cache misses because it is full. `None` for another component.
+    pub(super) fn low_hit_ratio(&self, id: ComponentId) -> Option<Cause> {
+        let Component::Cache(_) = self.layout.scenario.components[usize::from(id.0)] else { return None };
+        let at = Part::Component(id);
+        let cache = name(self.layout, at);
+        let hits = Some(self.mean_of(self.hit_ratio(id)?)).filter(|hits| hits.is_finite())?;
         let evicted = self.reading(id, "evicted");
-        let is_full = evicted >= share * self.calls(&self.sites_to(service), &self.during) / MISSES_PER_EVICTION_MAX;
+        let is_full = evicted > 0.0 && evicted >= self.misses(id) / MISSES_PER_EVICTION_MAX;
+
         let mut evidence = vec![Evidence::Share { share: hits / 100.0, of: "of lookups hit".to_owned() }];
         evidence.extend(is_full.then(|| Evidence::Seen(format!("it evicts {evicted:.0} entries per second"))));
         let (kind, claim) = match is_full {
             true => ("small cache", format!("{cache} is too small for its keys")),
             false => ("cache misses", format!("{cache} has a low hit ratio")),
         };
-        chain.push(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) }, at)
+        Some(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) })
+    }
+
+    /// The calls per second of the busiest call site behind a cache.
+    fn misses(&self, id: ComponentId) -> f64 {
+        self.sites_inside(id).into_iter().map(|site| self.calls(&[site], &self.during)).fold(0.0, f64::max)
     }
 
     /// Finds the caches in front of any of the call `sites`, each with its fraction of those calls, largest first.

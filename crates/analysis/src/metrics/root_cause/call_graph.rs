@@ -90,6 +90,11 @@ impl Analysis<'_> {
         self.places[usize::from(site.0)].from
     }
 
+    /// The index of the endpoint that `site` calls, within its service.
+    pub(super) fn called_endpoint(&self, site: SiteId) -> Option<usize> {
+        self.places[usize::from(site.0)].to.map(|(_, endpoint)| endpoint)
+    }
+
     pub(super) fn components_around(&self, site: SiteId) -> &[ComponentId] {
         &self.places[usize::from(site.0)].around
     }

@@ -43,7 +43,7 @@ impl<'a> Analysis<'a> {
         self.blocked_hpa(id).or_else(misled)
     }
 
-    fn limit(&self, id: ServiceId) -> Option<Cause> {
+    pub(super) fn limit(&self, id: ServiceId) -> Option<Cause> {
         let cpu = || self.starvation(id).or_else(|| self.throttling(id));
         let pods = self.stall(id).or_else(|| self.unschedulable(id));
         pods.or_else(cpu).or_else(|| self.autoscaler_maximum(id))

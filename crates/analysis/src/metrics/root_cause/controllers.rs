@@ -138,7 +138,7 @@ impl Analysis<'_> {
             && found.to.as_secs_f64() + lead_s >= self.time(self.during.start)
     }
 
-    fn decision_cause(&self, found: &Explained, at: Part) -> Cause {
+    pub(super) fn decision_cause(&self, found: &Explained, at: Part) -> Cause {
         let settings = (!found.settings.is_empty()).then(|| Evidence::Seen(found.settings.clone()));
         self.finding(found.kind, at, found.claim.clone(), Vec::from_iter(settings))
     }

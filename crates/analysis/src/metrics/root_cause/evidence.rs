@@ -62,6 +62,13 @@ impl Analysis<'_> {
         let is_full = matches!(degradation.at, Part::Service(service) if is_overload(degradation.kind) && self.overloaded(service).is_some());
         let has_contention =
             matches!(degradation.at, Part::Service(service) if self.service(service).contention > SimDuration::ZERO);
+        if let Part::Service(id) = degradation.at
+            && is_overload(degradation.kind)
+            && let Some(claim) = self.saturation_claim(id)
+        {
+            return claim;
+        }
+
         match degradation.kind {
             _ if is_full && matches!(degradation.at, Part::Service(service) if self.are_event_loops_full(service)) => {
                 format!("the CPU of {at} is saturated")
@@ -155,6 +162,8 @@ impl Analysis<'_> {
     fn overload_evidence(&self, id: ServiceId, overloaded: Option<Range<usize>>) -> Vec<Evidence> {
         let mut evidence = match &overloaded {
             Some(steps) => vec![Evidence::Load { capacity: self.capacity(id, steps), demand: self.demand(id, steps) }],
+            // The mean utilisation would hide the replicas that are saturated.
+            None if self.saturated_replicas(id).is_some() => Vec::new(),
             None => self.queue_evidence(id),
         };
         let steps = overloaded.as_ref().unwrap_or(&self.during);
@@ -162,10 +171,11 @@ impl Analysis<'_> {
         let by: Vec<String> = by.into_iter().map(|(_, source)| source).collect();
         let is_amplified = times >= AMPLIFIED && !by.is_empty();
         evidence.extend(is_amplified.then_some(Evidence::Amplified { times, by }));
-        let what = if is_amplified { "first-attempt load" } else { "load" };
+        let what = if is_amplified { "load without retries" } else { "load" };
         evidence.extend(self.changed(what, "1/s", Better::Lower, steps, |steps| self.first_attempts(id, steps)));
         evidence.extend(self.service_time_evidence(id, steps));
         evidence.extend(self.replica_evidence(id, steps, false));
+        evidence.extend(self.endpoint_evidence(id));
         evidence.extend(self.idle_cpu_hpa(id));
         let rest = steps.end..self.during.end;
         if DRAINING_ONE_IN * rest.len() > self.during.len()
@@ -198,7 +208,7 @@ impl Analysis<'_> {
         let is_in_proxy =
             queues.is_empty() && self.service(id).pod.containers.iter().any(|container| container.work.is_some());
         let busy = (share.is_finite() && !is_in_proxy)
-            .then(|| Evidence::Share { share, of: "of its capacity is in use".to_owned() });
+            .then(|| Evidence::Share { share, of: "of its capacity is in use on average".to_owned() });
         some.into_iter().chain(busy).collect()
     }
 
@@ -305,7 +315,11 @@ impl Analysis<'_> {
             |steps: &Range<usize>| mean(values[steps.clone()].iter().copied().filter(|value| value.is_finite()));
         let name = meter.reading.name.replace('_', " ");
         let unit = unit_over_time(meter.reading.kind);
-        let what = if let metric_spec::Kind::Level(_) = meter.reading.kind { format!("{name} ({unit})") } else { name };
+        let what = match meter.reading.kind {
+            metric_spec::Kind::Level(_) => format!("number of {unit} ({name})"),
+            metric_spec::Kind::Span => format!("mean time ({name})"),
+            _ => name,
+        };
         // Ignore a reading that stays below one request, millisecond or percent: it is too small to explain anything.
         let matters = meter.reading.better == Better::Higher || mean_value(&self.during) >= 1.0;
         self.changed(&what, unit, meter.reading.better, &self.during, mean_value).filter(|_| matters)

@@ -33,9 +33,10 @@ impl Analysis<'_> {
     pub(super) fn explain_overload(&self, chain: &mut Chain, id: ServiceId) {
         let steps = self.overloaded(id).unwrap_or_else(|| self.during.clone());
         let sites = self.sites_to(id);
+        let has_hot_keys = self.explain_hot_keys(chain, id);
         let explain = |chain: &mut Chain, part: &Analysis<'_>, factor: Factor| match factor {
             Factor::Load => {
-                self.explain_imbalance(chain, id)
+                !has_hot_keys && self.explain_imbalance(chain, id)
                     || self.behind_limit(chain, id, &|chain| part.explain_load(chain, &sites))
             }
             Factor::ServiceTime => part.explain_service_time(chain, id),
@@ -47,13 +48,16 @@ impl Analysis<'_> {
                     || part.explain_load(chain, &sites)
             })
         };
-        if self.explain_restricted_routing(chain, id)
+        let is_restricted = !has_hot_keys && self.explain_restricted_routing(chain, id);
+        if is_restricted
             || self.explain_reset_replicas(chain, id)
             || explain_from_start(chain, &steps)
             || self.build_up(id, steps.start).is_some_and(|earlier| explain_from_start(chain, &earlier))
+            || has_hot_keys
             || self.explain_imbalance(chain, id)
             || self.explain_misses(chain, id)
             || self.explain_limit(chain, id)
+            || self.explain_expensive_endpoint(chain, id)
         {
             return;
         }

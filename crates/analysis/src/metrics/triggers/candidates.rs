@@ -23,7 +23,7 @@ use super::{injection_event, pushes_event, release_event, surges};
 use crate::metrics::decisions::flapping;
 use crate::metrics::gitops;
 use crate::metrics::incidents::requests::step_counts;
-use crate::metrics::root_cause::traffic_label;
+use crate::metrics::root_cause::{EXPIRY, traffic_label};
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
@@ -77,6 +77,7 @@ pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     ranking.add_scalings();
     ranking.add_reverts();
     ranking.add_dns_expiry();
+    ranking.add_cache_expiry();
     (0..scope.layout.scenario.workloads.len()).for_each(|index| ranking.add_traffic(index));
     if ranking.best.is_none() {
         // A fault such as Chaos Monkey can be harmless many times, and then hit a victim that matters.
@@ -282,6 +283,18 @@ impl Ranking<'_> {
             event.path = pushes_event(pipeline, began).path;
         }
         event
+    }
+
+    /// Adds the expiry of a cache's entries, if that is the root cause.
+    fn add_cache_expiry(&mut self) {
+        let Some(root) = self.scope.incident.why.chain.last().filter(|cause| cause.kind == EXPIRY) else { return };
+        let Some(begun) = root.from_s else { return };
+
+        let fit = Fit { explains: true, is_severe: true };
+        let candidate =
+            Candidate { precedence: Precedence::Background, begun, ended: None, place: Involvement::Root, fit };
+        let path = format!("components.{}.ttl", key(&root.at));
+        self.add(candidate, &|| Event::new(format!("expiry of the entries of {}", root.at), path.clone(), None, begun));
     }
 
     fn add_scalings(&mut self) {

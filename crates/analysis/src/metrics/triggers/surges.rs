@@ -137,6 +137,7 @@ impl Surge {
     pub fn event(&self, scenario: &Scenario, index: usize) -> Event {
         let workload = &scenario.workloads[index];
         let description = match (&workload.arrivals, self.rates(workload, scenario.duration)) {
+            (Arrivals::Herd(herd), _) if herd.count == 1 => "a request".to_owned(),
             (Arrivals::Herd(herd), _) => format!("a burst of {} requests", grouped(u64::from(herd.count))),
             (_, rates) => describe(rates.unwrap_or_default()),
         };
