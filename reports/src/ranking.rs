@@ -29,6 +29,10 @@ pub struct Ranking {
     pub groups: Vec<Vec<usize>>,
     /// The verdict of each configuration, in which a missed constraint is a failure. Empty if nothing is judged.
     pub verdicts: Vec<Option<Verdict>>,
+    /// The first check or condition that each configuration does not pass, as a clause. It may be empty.
+    pub reasons: Vec<Option<String>>,
+    /// The measured time of one replication of each configuration, in seconds, where it is known.
+    pub measured_s: Vec<f64>,
     /// The smallest relative headroom of each configuration in its checks. It may be empty.
     pub margins: Vec<f64>,
     /// The constraints of the study.
@@ -74,6 +78,8 @@ impl Ranking {
             results: study_text::with_short_names(results),
             groups: groups.into_values().collect(),
             verdicts: Vec::new(),
+            reasons: Vec::new(),
+            measured_s: Vec::new(),
             margins: Vec::new(),
             constraints: Vec::new(),
             slo: None,
@@ -255,18 +261,51 @@ impl Ranking {
         (0..self.results.points.len()).all(|point| self.mean(point, metric) == self.mean(point, other))
     }
 
-    /// A sentence with the metrics of the study that have no column. `None` if all have one.
+    /// A sentence with the metrics of the study that have no column and are not zero. `None` if there are none.
     pub(crate) fn constants(&self) -> Option<String> {
         let columns = self.columns();
         self.results.points.first()?;
 
         let mut values = Vec::new();
         for metric in (0..self.measured).filter(|metric| !columns.contains(metric)) {
-            if !failed_request_latency::is_in_estimate(&self.results, 0, metric) {
-                values.push(format!("{} {}", self.results.metrics[metric].label(), self.plain_value(0, metric)));
+            if !failed_request_latency::is_in_estimate(&self.results, 0, metric) && self.mean(0, metric) != 0.0 {
+                let name = format::prose_name(&self.results.metrics[metric].label());
+                values.push(format!("{name} {}", self.plain_value(0, metric)));
             }
         }
-        (!values.is_empty()).then(|| format!("About the same in all: {}.", values.join(", ")))
+        (!values.is_empty()).then(|| format!("All configurations have about the same {}.", values.join(", ")))
+    }
+
+    /// Each configuration that does not pass, best first, with a clause that says why.
+    #[doc(hidden)]
+    pub fn objections(&self) -> Vec<(usize, String)> {
+        let mut found = Vec::new();
+        for (point, _) in self.rows() {
+            let of_checks = self.reasons.get(point).cloned().flatten();
+            let reason = match self.verdict(point) {
+                Some(Verdict::Fail) => self.missed_constraint(point).or(of_checks),
+                Some(Verdict::Inconclusive) => of_checks,
+                _ => None,
+            };
+            found.extend(reason.map(|reason| (point, reason)));
+        }
+        found
+    }
+
+    fn missed_constraint(&self, point: usize) -> Option<String> {
+        let missed = self.constraints.iter().find(|constraint| {
+            let mean = self.mean(point, constraint.metric);
+            mean.is_nan() || if constraint.is_upper { mean > constraint.limit } else { mean < constraint.limit }
+        })?;
+        Some(format!("it misses the constraint {} with {}", missed.text, self.cell(point, missed.metric)))
+    }
+
+    /// A sentence that says what period the amounts cover.
+    pub(crate) fn period(&self) -> Option<String> {
+        let shortest = self.measured_s.iter().copied().reduce(f64::min).filter(|seconds| *seconds > 0.0)?;
+        let longest = self.measured_s.iter().copied().fold(shortest, f64::max);
+        let to = if longest > shortest { format!(" to {}", format::duration(longest)) } else { String::new() };
+        Some(format!("Counts, costs and replica-hours cover one run of {}{to}.", format::duration(shortest)))
     }
 
     /// A value with its margin of error, for the ranked table.

@@ -7,7 +7,6 @@ mod short_names;
 
 pub(crate) use self::short_names::with_short_names;
 use sim_core::metric;
-use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, Factor, StudyResults, Winner};
@@ -16,8 +15,6 @@ use crate::{failed_request_latency, format};
 
 /// The confidence level of all intervals.
 pub(crate) const LEVEL: f64 = 0.95;
-/// The variance reduction from running configurations on identical traffic is reported only if it reaches this factor.
-const GAIN_MIN: f64 = 1.5;
 /// A difference below this fraction of the value is a rounding error.
 const ROUNDING: f64 = 1e-9;
 
@@ -239,8 +236,7 @@ pub(crate) fn mean_over(results: &StudyResults, metric: usize, points: &[usize])
     (!means.is_empty()).then(|| (means.iter().sum::<f64>() / means.len() as f64, half))
 }
 
-/// Returns a study's footer, without a final full stop: what was run, and the median variance reduction gained by using
-/// identical traffic.
+/// Returns a study's footer, without a final full stop: what was run.
 pub(crate) fn footer(results: &StudyResults) -> String {
     let mut text = format!(
         "Seed {}, {}, {} in total",
@@ -252,17 +248,9 @@ pub(crate) fn footer(results: &StudyResults) -> String {
         let detected = if results.warm_up_found { " (detected)" } else { "" };
         text.push_str(&format!(", warm-up {}{detected}", format::duration(results.warm_up_seconds)));
     }
-    let pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
-    let mut gains: Vec<f64> = pairs.filter_map(|comparison| comparison.gain).collect();
-    gains.order_by(f64::total_cmp);
-    if let Some(median) = gains.get(gains.len() / 2) {
-        text.push_str(". Paired runs on identical traffic");
-        if *median >= GAIN_MIN {
-            text.push_str(&format!(
-                " ({}x variance reduction)",
-                format::trimmed(*median, usize::from(*median < 100.0))
-            ));
-        }
+    let mut pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
+    if pairs.any(|comparison| comparison.gain.is_some()) {
+        text.push_str(". All get the same traffic");
     }
     text + ". ± is the half-width of the 95% confidence interval"
 }

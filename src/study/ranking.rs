@@ -40,6 +40,8 @@ pub(crate) fn rank(
         }
     }
 
+    ranking.measured_s = assessed.points.iter().flatten().map(|assessment| assessment.measured_s).collect();
+
     // Without checks and limits, every configuration is inconclusive, which is not worth showing.
     if plan.limits.is_empty() && !assessed.points.iter().flatten().any(Assessment::has_criteria) {
         return ranking;
@@ -48,6 +50,9 @@ pub(crate) fn rank(
     for (assessment, misses_limit) in assessed.points.iter().zip(&assessed.misses_limits) {
         let verdict = assessment.as_ref().filter(|assessment| assessment.has_criteria()).map(Assessment::verdict);
         ranking.verdicts.push(if *misses_limit { Some(Verdict::Fail) } else { verdict });
+        ranking.reasons.push(assessment.as_ref().and_then(|assessment| {
+            reports::verdict::reasons(&assessment.check_results(), assessment.conditions()).into_iter().next()
+        }));
         // A run that could not finish has no checks, and is not close to a pass.
         let finished =
             assessment.as_ref().filter(|assessment| !assessment.checks().is_empty() || assessment.is_eligible());

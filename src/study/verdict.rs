@@ -1,4 +1,4 @@
-//! Describes the verdict of a sweep or a tuning search, and the configurations that their assessment rejects.
+//! Describes the verdict of a sweep or a tuning search.
 
 use gameday_analysis::assessment::Assessment;
 use gameday_experiments::study::{Answer, Contrast, Plan, StudyAssessment};
@@ -14,17 +14,12 @@ use crate::console::Console;
 use crate::incident_facts::incident_facts;
 use crate::shell_command;
 
-/// The maximum number of rejected configurations in the text. JSON has all of them.
-const LISTED_MAX: usize = 10;
-
 pub(crate) struct StudyVerdict {
     pub(crate) verdict: Verdict,
     /// Why the study has that verdict, as a clause.
     reason: String,
     /// The same for JSON, with the full label of the winner.
     full_reason: String,
-    /// The index of each rejected configuration, and a sentence about it.
-    rejected: Vec<(usize, String)>,
     assessments: Vec<Option<Assessment>>,
     answer: Answer,
     varies_demands: bool,
@@ -50,19 +45,10 @@ impl StudyVerdict {
         }
         let reason = reason(&assessed, &label);
 
-        let rejection = |(point, found): (usize, &Option<Assessment>)| {
-            let found = found.as_ref().filter(|found| !found.is_eligible())?;
-            let missed = found.checks().iter().filter(|own| !own.expects_harm && !own.is_acceptable());
-            let missed: Vec<_> = missed.map(|own| own.check.clone()).collect();
-            let objections: Vec<_> = found.objections().map(|(condition, ..)| condition.clone()).collect();
-            Some((point, format!("{}: {}.", label(point), reports::verdict::reasons(&missed, &objections).first()?)))
-        };
-        let rejected = assessed.points.iter().enumerate().filter_map(rejection).collect();
         StudyVerdict {
             verdict: assessed.verdict(),
             reason,
             full_reason,
-            rejected,
             assessments: assessed.points,
             answer: assessed.answer,
             varies_demands: assessed.varies_demands,
@@ -100,23 +86,14 @@ impl StudyVerdict {
         }
     }
 
-    fn listed(&self) -> impl Iterator<Item = String> {
-        let more = self.rejected.len().saturating_sub(LISTED_MAX);
-        let sentences = self.rejected.iter().take(LISTED_MAX).map(|(_, sentence)| sentence.clone());
-        sentences.chain((more > 0).then(|| format!("{more} more.")))
-    }
-
-    /// The ranking, the rejected configurations and the verdict, for a terminal.
+    /// The ranking and the verdict, for a terminal.
     pub(crate) fn text(&self, has_details: bool, width: usize, color: bool) -> String {
         let ranking = ranked_study(&self.ranking, has_details, width, color);
-        let heading = if self.rejected.is_empty() { "" } else { "\nNot passing\n" };
-        let rejected: String = self.listed().map(|sentence| paragraph("  - ", &sentence, width)).collect();
-        format!("{ranking}{heading}{rejected}\n{}", paragraph("", &self.headline(), width))
+        format!("{ranking}\n{}", paragraph("", &self.headline(), width))
     }
 
     /// What the verdict adds to the results folder.
     pub(crate) fn addition(&self, subcommand: &'static str, results: &StudyResults, plan: &Plan) -> Addition {
-        let rejected = self.listed().map(|sentence| format!("Not passing: {sentence}"));
         let verdicts = Vec::from_iter(self.assessments.iter().map(|own| own.as_ref().map(Assessment::verdict)));
         Addition {
             json: self.json(),
@@ -124,7 +101,7 @@ impl StudyVerdict {
             verdicts,
             ranking: self.ranking.clone(),
             overlaid: Vec::new(),
-            sentences: [self.headline()].into_iter().chain(rejected).collect(),
+            sentences: vec![self.headline()],
         }
     }
 
@@ -160,9 +137,8 @@ impl StudyVerdict {
             }
         };
         let deciding = self.assessments.get(self.deciding()).and_then(Option::as_ref);
-        let rejected = self.rejected.iter().find(|(point, _)| *point == self.deciding());
-        if let Some((_, sentence)) = rejected.or(self.rejected.first()) {
-            answer.reason("Not passing", sentence);
+        if let Some((point, reason)) = self.ranking.objections().iter().find(|(point, _)| *point == self.deciding()) {
+            answer.reason("Not passing", &format!("{}: {reason}.", self.ranking.label(*point)));
         }
         let facts = deciding.map(incident_facts).unwrap_or_default();
         facts.iter().for_each(|(label, text)| answer.reason(label, text));

@@ -1,6 +1,8 @@
 //! Renders the report of a sweep or comparison: the best configurations, charts, differences, the metrics of every
 //! configuration and the study file.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 use sim_core::digest::Digest;
 use sim_core::results::{Series, Verdict};
@@ -8,10 +10,10 @@ use sim_core::study::{Comparison, StudyResults};
 
 use super::page::Page;
 use super::parts;
-use super::table::{Column, table};
+use super::table::{Column, fit, table};
 use crate::answer::Answer;
 use crate::format;
-use crate::plot::{PagePlot, misses_constraint, opening_for_page, study_plots_for_page};
+use crate::plot::{PagePlot, opening_for_page, study_plots_for_page};
 use crate::ranking::Ranking;
 use crate::study_text::{difference, footer, p_value, point_label, relative_text, runs, value};
 
@@ -73,12 +75,17 @@ pub fn study_with_answer(
 
     let sentences = [ranking.headline()].into_iter().chain(findings.to_vec());
     let sentences = Vec::from_iter(sentences.chain([format!("{}.", footer(results))]));
-    page.section("more", "Findings", html! { (parts::list(&sentences)) (parts::note(&results.description)) });
+    let objections = shown(objections(ranking));
+    page.section(
+        "more",
+        "Findings",
+        html! { (objections) (parts::list(&sentences)) (parts::note(&results.description)) },
+    );
     let constants = parts::note(&ranking.constants().unwrap_or_default());
     page.section("figures", "All configurations", html! { (shown(points(ranking))) (constants) });
     page.charts(plots, 0);
     page.folded("differences", "Differences", shown(differences(&ranking.results)));
-    page.folded("frontier", "Pareto frontier", shown(frontier(&ranking.results)));
+    page.folded("frontier", "Pareto frontier", shown(frontier(ranking)));
     let source =
         html! { (parts::command(command)) (parts::facts(&facts(results))) (parts::file("file", "Study file", file)) };
     page.section("again", "Reproduce", source);
@@ -107,10 +114,19 @@ fn ranked(ranking: &Ranking) -> OptionalTable {
         columns.push(Column::numbers(&format::prose_name(&results.metrics[metric].label()), cells.collect()));
     }
     columns.retain(Column::has_content);
+    fit(&mut columns);
 
     let all = results.points.len();
-    let caption = if all > points.len() { format!("The first {} of {all}", points.len()) } else { String::new() };
-    Some((caption, columns))
+    let part = if all > points.len() { format!("The first {} of {all}. ", points.len()) } else { String::new() };
+    Some(((part + &ranking.period().unwrap_or_default()).trim_end().to_owned(), columns))
+}
+
+/// Builds the table that says why each configuration that does not pass has its verdict.
+fn objections(ranking: &Ranking) -> OptionalTable {
+    let (points, reasons): (Vec<usize>, Vec<String>) = ranking.objections().into_iter().take(ROWS_MAX).unzip();
+    let names = points.iter().map(|point| ranking.label(*point)).collect();
+    let columns = vec![Column::names("configuration", names), Column::long_text("why it does not pass", reasons)];
+    (!points.is_empty()).then(|| (String::new(), columns))
 }
 
 /// Builds the table of differences, with one row per comparison between two configurations.
@@ -148,7 +164,8 @@ fn differences(results: &StudyResults) -> OptionalTable {
 }
 
 /// Builds the table of the configurations on the Pareto frontier.
-fn frontier(results: &StudyResults) -> OptionalTable {
+fn frontier(ranking: &Ranking) -> OptionalTable {
+    let results = &ranking.results;
     if results.frontier.is_empty() || results.points.len() < 3 {
         return None;
     }
@@ -158,7 +175,7 @@ fn frontier(results: &StudyResults) -> OptionalTable {
         "Pareto-optimal configurations: no other improves one of {} without worsening another",
         format::list(&names, names.len())
     );
-    Some((caption, metric_columns(results, shown, &results.frontier_metrics)))
+    Some((caption, metric_columns(ranking, shown, &results.frontier_metrics)))
 }
 
 /// Builds the table of all configurations, with all metrics that differ.
@@ -166,7 +183,7 @@ fn points(ranking: &Ranking) -> OptionalTable {
     let results = &ranking.results;
     let shown = Vec::from_iter(ranking.rows().into_iter().map(|(point, _)| point).take(ROWS_MAX));
     let metrics = ranking.columns();
-    let mut columns = metric_columns(results, &shown, &metrics);
+    let mut columns = metric_columns(ranking, &shown, &metrics);
     let runs = shown.iter().map(|at| format::count(f64::from(results.points[*at].replications)));
     columns.push(Column::numbers("replications", runs.collect()));
     Some((
@@ -179,13 +196,13 @@ fn points(ranking: &Ranking) -> OptionalTable {
     ))
 }
 
-fn metric_columns(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<Column> {
+fn metric_columns(ranking: &Ranking, points: &[usize], metrics: &[usize]) -> Vec<Column> {
+    let results = &ranking.results;
     let cells = |cell_text: &dyn Fn(usize) -> String| points.iter().map(|at| cell_text(*at)).collect::<Vec<_>>();
     let mut columns = vec![Column::names("configuration", cells(&|at| point_label(results, at)))];
-    if points.iter().any(|at| misses_constraint(results, *at)) {
-        let result = |at: usize| if misses_constraint(results, at) { "fail" } else { "pass" }.to_owned();
-        columns.push(Column::verdicts("constraints", cells(&result)));
-    }
+    let verdicts: BTreeMap<usize, &str> = ranking.rows().into_iter().collect();
+    let result = |at: usize| verdicts.get(&at).copied().unwrap_or(format::MISSING).to_owned();
+    columns.extend(Some(Column::verdicts("result", cells(&result))).filter(Column::has_content));
     columns.extend(
         metrics
             .iter()
@@ -267,8 +284,8 @@ mod tests {
         let mut results = balancers();
         (results.winners[1].excluded, results.winners[1].comparisons) = (vec![2], vec![]);
         let rows = rows(points(&Ranking::new(&results)));
-        assert!(rows[4].starts_with("rate=180/s Random | fail | "), "{rows:?}");
-        assert!(rows[3].starts_with("rate=180/s LeastConnections | pass | "), "{rows:?}");
+        assert!(rows[4].starts_with("rate=180/s Random | excluded | "), "{rows:?}");
+        assert!(rows[3].starts_with("rate=180/s LeastConnections | – | "), "{rows:?}");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Renders HTML tables from typed columns.
 //!
-//! A table never scrolls sideways. If the screen is too narrow for its columns, each row becomes a block of labelled
-//! values.
+//! A table never scrolls sideways. One that is too wide for a laptop is split into several, which repeat its first
+//! column. On a screen that is still too narrow, each row becomes a block of labelled values.
 
 use maud::{Markup, html};
 
@@ -10,13 +10,10 @@ use crate::format;
 /// A cell of text is assumed to wrap at this many characters.
 const WRAPPED: usize = 18;
 /// The classes of tables: the most characters in a row, the name, and the screen width in pixels from which they fit.
-const WIDTHS: [(usize, &str, u32); 5] = [
-    (40, "narrow", 380),
-    (80, "medium", 740),
-    (120, "broad", 1_080),
-    (155, "full", 1_360),
-    (usize::MAX, "vast", 99_999),
-];
+const WIDTHS: [(usize, &str, u32); 4] =
+    [(40, "narrow", 380), (80, "medium", 740), (120, "broad", 1_080), (usize::MAX, "full", 1_240)];
+/// The most characters in a row that fit on a screen of 1,240 pixels.
+const LAPTOP: usize = 140;
 /// The rules that show each row of a table as a block.
 const STACKED: &str = "thead { display: none }
 tbody tr { display: flex; flex-wrap: wrap; gap: 0.1rem 1rem; padding: 0.5rem 0; border-bottom: 1px solid var(--rule) }
@@ -112,10 +109,34 @@ impl Column {
     }
 }
 
+/// Removes the last of `columns` until they fit into one table.
+pub(super) fn fit(columns: &mut Vec<Column>) {
+    while columns.len() > 1 && columns.iter().map(Column::width).sum::<usize>() > LAPTOP {
+        columns.pop();
+    }
+}
+
 /// A table with a caption, which may be empty.
 pub(super) fn table(caption: &str, columns: &[Column]) -> Markup {
+    let Some((first, others)) = columns.split_first() else { return part(caption, &[]) };
+
+    let mut parts = vec![vec![first]];
+    let mut width = first.width();
+    for column in others {
+        if width + column.width() > LAPTOP && width > first.width() {
+            parts.push(vec![first]);
+            width = first.width();
+        }
+        width += column.width();
+        parts.last_mut().expect("there is a first part").push(column);
+    }
+
+    html! { @for (index, columns) in parts.iter().enumerate() { (part(if index == 0 { caption } else { "" }, columns)) } }
+}
+
+fn part(caption: &str, columns: &[&Column]) -> Markup {
     let rows = columns.iter().map(|column| column.cells.len()).max().unwrap_or(0);
-    let width: usize = columns.iter().map(Column::width).sum();
+    let width: usize = columns.iter().map(|column| column.width()).sum();
     let class = WIDTHS.iter().find(|(most, ..)| width <= *most).map(|(_, class, _)| class);
     html! {
         table class=[class] {

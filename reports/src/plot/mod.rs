@@ -48,7 +48,6 @@ pub use png::png;
 use sim_core::results::{Results, Series};
 use sim_core::rng::hash_name;
 use sim_core::study::StudyResults;
-pub(crate) use study::misses_constraint;
 use style::{Canvas, PHONE, WIDE};
 
 use crate::ranking::Ranking;

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use sim_core::study::{Comparison, StudyResults, Verdict};
 
 use super::table::{Column, Table};
-use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, wrapped};
+use super::{
+    BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, paragraph, wrapped,
+};
 use crate::failed_request_latency;
 use crate::format;
 use crate::ranking::Ranking;
@@ -45,13 +47,28 @@ pub fn ranked_study(ranking: &Ranking, has_details: bool, width: usize, color: b
     let mut answer = wrapped(&ranking.headline(), width);
     answer.extend(near_limits(ranking).iter().take(LEADERS_MAX).flat_map(|sentence| indented(sentence, GAP, width)));
 
-    let mut parts = vec![opening, answer, ranked_table(ranking, width, pen)];
+    let mut parts = vec![opening, answer, ranked_table(ranking, width, pen), objections(ranking, width, pen)];
     if has_details {
         parts.extend([differences(results, width, pen), frontier(results, width, pen)]);
     }
-    let closing = wrapped(&format!("{}.", text::footer(results)), width);
+    let closing = wrapped(&format!("{}. {}", text::footer(results), ranking.period().unwrap_or_default()), width);
     parts.push(closing.iter().map(|line| pen.paint(DIM, line)).collect());
     joined(parts)
+}
+
+/// Says why each configuration that does not pass has its verdict.
+fn objections(ranking: &Ranking, width: usize, pen: Pen) -> Vec<String> {
+    let objections = ranking.objections();
+    let mut lines = Vec::new();
+    for alike in objections[..objections.len().min(ROWS_MAX)].chunk_by(|a, b| a.1 == b.1) {
+        let names: Vec<String> = alike.iter().map(|(point, _)| ranking.label(*point)).collect();
+        let sentence = format!("{}: {}.", names.join(", "), alike[0].1);
+        lines.extend(paragraph("  - ", &sentence, width).lines().map(str::to_owned));
+    }
+    if objections.len() > ROWS_MAX {
+        lines.push(pen.paint(DIM, &format!("… and {} more", objections.len() - ROWS_MAX)));
+    }
+    titled("Not passing", lines, width, pen)
 }
 
 /// A sentence for each of the best configurations whose confidence interval includes the limit of a constraint.
@@ -124,8 +141,24 @@ fn ranked_table(ranking: &Ranking, width: usize, pen: Pen) -> Vec<String> {
     if !lines.is_empty() && results.points.len() > shown.len() {
         lines.push(pen.paint(DIM, &format!("… and {} more", results.points.len() - shown.len())));
     }
-    lines.extend(ranking.constants().iter().flat_map(|sentence| wrapped(sentence, width)));
+    for sentence in [legend(ranking, &lines), ranking.constants()].into_iter().flatten() {
+        lines.extend(wrapped(&sentence, width));
+    }
     lines
+}
+
+/// Explains the metrics of the whole run that head a column of `table`.
+fn legend(ranking: &Ranking, table: &[String]) -> Option<String> {
+    let mut meanings = Vec::new();
+    for metric in ranking.columns().into_iter().map(|metric| &ranking.results.metrics[metric]) {
+        let name = metric.label();
+        let words = format::prose_name(&name);
+        let is_shown = table.iter().flat_map(|line| line.split([' ', '\u{1b}'])).any(|word| word == name);
+        if is_shown && words != name && metric.kind == "run" {
+            meanings.push(format!("{name} is the {words}"));
+        }
+    }
+    (!meanings.is_empty()).then(|| format!("{}.", meanings.join("; ")))
 }
 
 /// Formats the table of each metric's difference from the baseline. Empty for a sweep with several baselines.

@@ -159,6 +159,19 @@ fn every_page_of_200_services_fits_and_is_accessible() {
 }
 
 #[test]
+fn the_tables_of_a_study_keep_their_columns_on_a_laptop() {
+    let Some(browser) = Browser::start() else { return };
+    let (_scratch, address) = page(COMMANDS[2], 3);
+    browser.screen((1280, 800));
+    browser.open(&address);
+    browser.eval("document.querySelectorAll('details').forEach((one) => { one.open = true; })");
+
+    let displays = "[...new Set([...document.querySelectorAll('td')].map((cell) => getComputedStyle(cell).display))]";
+    assert_eq!(browser.eval(displays), json!(["table-cell"]));
+    assert_eq!(browser.eval("document.documentElement.scrollWidth <= innerWidth"), true);
+}
+
+#[test]
 fn the_map_of_a_report_follows_the_timeline_and_shows_a_dead_pod() {
     let Some(browser) = Browser::start() else { return };
     let (_scratch, address) = page("run shop.ron", 13);
