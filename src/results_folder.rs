@@ -331,7 +331,8 @@ fn is_free(place: &Path, kind: Kind) -> io::Result<bool> {
         read => read?,
     };
     let is_empty = |folder: &Path| fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none());
-    let is_store = |entry: fs::DirEntry| entry.file_name() == "cells" && (kind == Kind::Tests || is_empty(&entry.path()));
+    let is_store =
+        |entry: fs::DirEntry| entry.file_name() == "cells" && (kind == Kind::Tests || is_empty(&entry.path()));
     Ok(entries.all(|entry| entry.is_ok_and(is_store)))
 }
 

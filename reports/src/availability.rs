@@ -148,14 +148,17 @@ impl Availability {
     pub(crate) fn method(&self) -> String {
         let time = format::duration(60.0 * (self.calm_s / 60.0).ceil());
         let rest = match self.frequent_faults.is_empty() {
-            true => "calm time".to_owned(),
+            true => "time without a fault".to_owned(),
             false => {
-                format!("ordinary runs with {}, which leaves no calm time", format::list(&self.frequent_faults, 5))
+                format!(
+                    "ordinary runs with {}, which leaves no time without a fault",
+                    format::list(&self.frequent_faults, 5)
+                )
             }
         };
 
         let episodes = if self.episodes > 0 {
-            format!("{} and ", format::plural(self.episodes as f64, "episode"))
+            format!("{} and ", format::plural(self.episodes as f64, "simulated fault"))
         } else {
             String::new()
         };
@@ -233,11 +236,17 @@ impl Subject {
         ];
 
         if self.calm > 0.0 {
-            facts.push(("In calm time", format!("{} of that, and at most {}", time(self.calm), time(self.calm_bound))));
+            facts.push((
+                "Without a fault",
+                format!("{} of that, and at most {}", time(self.calm), time(self.calm_bound)),
+            ));
         } else if self.calm_bound > 0.0 {
             facts.push((
-                "In calm time",
-                format!("no bad request was seen; checks allow for up to {} more", time(self.calm_bound)),
+                "Without a fault",
+                format!(
+                    "no bad request was seen, but the sample cannot rule out {} more downtime",
+                    time(self.calm_bound)
+                ),
             ));
         }
         if let Some(slo) = &self.slo {

@@ -50,7 +50,7 @@ pub struct Outcome {
     pub changes: Vec<String>,
     /// The command that repeats the test with a full report. Empty if the test did not run.
     pub command: String,
-    /// Labelled facts about its typical incident, such as the root cause, for the page.
+    /// Labelled facts about its typical incident, such as the root cause.
     #[serde(skip)]
     pub incident: Vec<(&'static str, String)>,
 }
@@ -184,6 +184,8 @@ impl Suite {
         for test in self.failures() {
             let _ = writeln!(text, "\n{}", title(test));
             text.extend(test.findings().iter().map(|finding| paragraph("  - ", &format::printable(finding), width)));
+            let causes = test.incident.iter().filter(|_| test.status == Status::Fail);
+            text.extend(causes.map(|(label, fact)| paragraph("  ", &format!("{label}: {fact}"), width)));
             text.extend((!test.command.is_empty()).then(|| format!("  {}\n", format::printable(&test.command))));
         }
         format!("{text}\n{}\n", self.headline())

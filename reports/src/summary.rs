@@ -111,7 +111,8 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
         of_requests.any(|incident| !incident.why.chain.is_empty() && (incident.failed > 0 || !ignores_slow));
     let is_notable =
         results.checked(Verdict::Fail) > 0 || !problems(results).is_empty() || requests::has_bad_requests(results);
-    root_cause::first_causes(results).filter(|_| is_notable && !is_explained)
+    root_cause::first_causes(results)
+        .filter(|_| is_notable && !is_explained && root_cause::of_checks(results).is_empty())
 }
 
 fn calibration_verdict(results: &Results) -> Option<&str> {

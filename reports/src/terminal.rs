@@ -41,12 +41,12 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     let width = width.max(WIDTH_MIN);
     let pen = Pen { color };
     let mut sections = vec![overview::title(results, width, pen), overview::warning(results, width, pen)];
-    sections.push(checks::section(results, ROWS_MAX, width, pen));
-    sections.extend(overview::incidents(results, usize::MAX, width, pen));
+    sections.push(checks::section(results, checks::Listed::All, width, pen));
+    sections.extend(overview::causes(results, usize::MAX, overview::Facts::ALL, width, pen));
     sections.extend(overview::findings(results, width, pen));
-    sections.push(journeys::section(results, width, pen));
+    sections.push(journeys::section(results, true, width, pen));
     sections.push(scorecard::section(results, width, pen));
-    sections.push(overview::requests(results, true, width, pen));
+    sections.push(overview::requests(results, overview::Latency::WithMargins, width, pen));
     let kinds = metrics_by_subject::kinds(results).into_iter();
     let kinds = kinds.filter(|kind| !metrics_by_subject::repeats_totals(results, kind));
     sections.extend(kinds.map(|kind| metric_tables::table(results, kind, width, pen)));

@@ -46,7 +46,7 @@ pub(crate) fn label(condition: &Condition) -> &'static str {
         ConditionKind::SteadyState => "steady state violated",
         ConditionKind::Abort => "aborted by the guard",
         ConditionKind::NoEffect => "a fault, action or peak had no effect",
-        ConditionKind::Gap => "depends on something that is not modelled",
+        ConditionKind::Gap => "depends on something that was not simulated",
         ConditionKind::Calibration => "the scenario does not match its recording",
         ConditionKind::Chance => "a fault could hit something else in another run",
         ConditionKind::Unknown => "depends on an unknown",

@@ -3,7 +3,7 @@
 use sim_core::results::Results;
 
 use crate::summary::incident::incidents;
-use crate::summary::root_cause::METASTABLE;
+use crate::summary::root_cause::{Explained, METASTABLE};
 
 /// Returns sentences that describe the worst incident's period, impact, trigger and root cause. Empty if there was no
 /// incident.
@@ -29,6 +29,6 @@ pub fn worst_incident_facts(results: &Results) -> Vec<(&'static str, String)> {
     if !effects.is_empty() {
         facts.push(("As a result", effects.join("; ")));
     }
-    facts.extend(incident.causes.into_iter().filter(|(label, _)| *label == METASTABLE));
+    facts.extend(incident.causes.into_iter().filter(|cause| cause.label == METASTABLE).map(Explained::in_sentences));
     facts
 }

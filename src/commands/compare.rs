@@ -212,9 +212,12 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut ranking = rank(plan, &results, &assessed, Some(Contrast::new(plan, &samples, &results)));
     ranking.baseline = Some(0);
     // A stored run can have failed on a larger sample than the replications that are ranked.
-    for (verdict, observed) in ranking.verdicts.iter_mut().zip(&observed) {
+    for ((verdict, reason), observed) in ranking.verdicts.iter_mut().zip(&mut ranking.reasons).zip(&observed) {
         if *verdict == Some(results::Verdict::Pass) {
             *verdict = observed.verdict().or(*verdict);
+            *reason = reports::verdict::reasons(&observed.checks, observed.conditions.as_deref().unwrap_or_default())
+                .into_iter()
+                .next();
         }
     }
     let mut answer = if is_choice(args, &ranking) {

@@ -199,7 +199,7 @@ fn suggest_next(args: &RunArgs, explanation: &Results, console: &Console) {
         format!("{} --replication {number}", shell_command::suggested("run", &args.file, &overrides))
     };
 
-    if !explanation.troubles.is_empty() {
+    if !explanation.troubles.is_empty() || explanation.verdict() == Verdict::Fail {
         console.next(&suggested("advise"));
     }
     let Sample { replications, described, .. } = explanation.sample();

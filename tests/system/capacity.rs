@@ -132,7 +132,8 @@ fn shortcuts_keep_the_interval_and_find_both_bottlenecks_with_few_runs() {
     let next = &short["bottlenecks"][1];
     assert!(next["name"] == "db" && (180.0..205.0).contains(&number(&next["rate"])), "{next}");
 
-    let later_runs = |answer: &Value| number(&answer["runs"]) - number(&answer["limit_runs"]);
+    // Both confirm today's load with 200 replications.
+    let later_runs = |answer: &Value| number(&answer["runs"]) - number(&answer["limit_runs"]) - 200.0;
     assert!(later_runs(&short) <= 0.65 * later_runs(&full), "{short}");
 }
 

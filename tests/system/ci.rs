@@ -68,7 +68,7 @@ fn a_failed_check_exits_with_code_99() {
     let failing = Scratch::new("failing", FAILS);
     let output = failing.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(99), "{}", text(&output.stderr));
-    assert!(text(&output.stdout).contains("FAILED (1 of 3 checks)"), "{}", text(&output.stdout));
+    assert!(text(&output.stdout).contains("FAILED (2 of 3 checks passed)"), "{}", text(&output.stdout));
     assert!(failing.read("results/shop/report.html").contains("1 of 3 checks failed. "));
     assert_eq!(failing.code(&["run", "shop.ron", "--no-fail"]), 0);
     let object: serde_json::Value = serde_json::from_str(&failing.read("results/shop/summary.json")).unwrap();
@@ -85,7 +85,7 @@ fn a_failed_check_exits_with_code_99() {
     let doubtful = Scratch::new("doubtful", INCONCLUSIVE);
     let output = doubtful.run(&["run", "shop.ron", "--reps", "1"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
-    assert!(text(&output.stdout).contains("INCONCLUSIVE (1 of 3 checks)"), "{}", text(&output.stdout));
+    assert!(text(&output.stdout).contains("INCONCLUSIVE (2 of 3 checks passed)"), "{}", text(&output.stdout));
     assert_eq!(Scratch::new("misspelled", "(metric: \"crwd.ok\", above: 1)").code(&["check", "shop.ron"]), 3);
 }
 

@@ -4,10 +4,11 @@
 //!
 //! - A fenced block after a line such as `<!-- file: shop.ron -->` is written to that file.
 //! - In a `console` block, each line that starts with `$ ` is run by `sh`. A final backslash continues the command.
-//! - The lines below a command must appear in its output, in order. Whitespace is collapsed, and `...` is ignored.
+//! - The lines below a command must be its output, apart from whitespace and progress. A line `...` stands for any
+//!   number of lines, but not for a warning or a failed check.
 //! - The exit code must be 0, unless `$ echo $?` follows with another one.
 //!
-//! Commands that cannot run here belong in `sh` blocks.
+//! Commands that cannot run here belong in `sh` blocks. `scripts/update_examples.py` rewrites outdated output.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -142,7 +143,7 @@ impl Page {
                     examples.last_mut().unwrap().exit_code = lines.next().unwrap().parse().unwrap();
                 } else if let Some(command) = line.strip_prefix("$ ") {
                     examples.push(Example { command: command.to_owned(), output: Vec::new(), exit_code: 0 });
-                } else if !["", "..."].contains(&line.trim()) {
+                } else if !line.trim().is_empty() {
                     examples.last_mut().unwrap().output.push(collapse(line));
                 }
             }
@@ -161,6 +162,40 @@ struct Example {
 
 fn collapse(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Whether a line is progress or a run's speed, which depend on the machine.
+fn is_progress(line: &str) -> bool {
+    line.ends_with(" events/s")
+        || line
+            .split_once("% ")
+            .is_some_and(|(percent, rest)| percent.parse::<u8>().is_ok() && rest.contains(" events"))
+}
+
+/// Whether the `shown` lines are the `printed` ones, with `...` in place of some that a reader need not see.
+fn shows(shown: &[String], printed: &[String]) -> bool {
+    let may_hide =
+        |line: &String| !["FAIL ", "INCONCLUSIVE ", "Warning: ", "warning"].iter().any(|start| line.starts_with(start));
+    match shown.split_first() {
+        None => printed.is_empty(),
+        Some((first, rest)) if first == "..." => {
+            let most = printed.iter().take_while(|line| may_hide(line)).count();
+            (0..=most).any(|hidden| shows(rest, &printed[hidden..]))
+        }
+        Some((first, rest)) => printed.first() == Some(first) && shows(rest, &printed[1..]),
+    }
+}
+
+#[test]
+fn an_example_omits_lines_only_with_dots_and_never_a_warning_or_a_failed_check() {
+    let matches = |shown: &str, printed: &str| {
+        let [shown, printed] = [shown, printed].map(|text| Vec::from_iter(text.split('|').map(str::to_owned)));
+        shows(&shown, &printed)
+    };
+
+    assert!(matches("a|...|d", "a|b|c|d") && matches("...|FAIL b|...", "a|FAIL b|c"));
+    assert!(!matches("a|d", "a|b|d") && !matches("a", "a|b") && !matches("b", "a|b"));
+    assert!(!matches("a|...", "a|FAIL b") && !matches("...|c", "Warning: b|c"));
 }
 
 /// Runs the commands of the page at `path`, and checks their exit codes and output.
@@ -195,11 +230,12 @@ fn run_page(path: &str) {
         let result = shell.env("PATH", &search_path).env("COLUMNS", "100").env("NO_COLOR", "1").output().unwrap();
         let actual = String::from_utf8(result.stdout).unwrap();
 
-        let mut remaining = actual.lines().map(collapse);
+        let printed =
+            Vec::from_iter(actual.lines().map(collapse).filter(|line| !line.is_empty() && !is_progress(line)));
         if result.status.code() != Some(exit_code) {
             mismatches.push(format!("{path}: {command}\nends with {}, not {exit_code}\n{actual}", result.status));
-        } else if let Some(line) = output.iter().find(|line| !remaining.any(|printed| printed == **line)) {
-            mismatches.push(format!("{path}: {command}\ndoes not print\n{line}\nin\n{actual}"));
+        } else if !shows(&output, &printed) {
+            mismatches.push(format!("{path}: {command}\nshows\n{}\nbut prints\n{actual}", output.join("\n")));
         }
     }
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));

@@ -46,12 +46,13 @@ fn a_run_opens_with_its_verdict_cause_and_next_step() {
     let scratch = Scratch::new("first-screen-run", "api.ron", &api("", ""));
     scratch.expect(0, "run api.ron --out out");
     assert!(
-        answer(&scratch, "out/report.html").starts_with("PASSED (1 of 1 checks) The system met its targets in 200 ")
+        answer(&scratch, "out/report.html")
+            .starts_with("PASSED (1 of 1 checks passed) The system met its targets in 200 ")
     );
     scratch.expect(99, "run api.ron --out out --set workloads.users.rate=120/s");
     let text = answer(&scratch, "out/report.html");
     let parts = [
-        "FAILED (1 of 1 checks) users SLO: ",
+        "FAILED (0 of 1 checks passed) users SLO: ",
         "api is saturated",
         "gameday advise api.ron --set workloads.users.rate=120/s",
     ];

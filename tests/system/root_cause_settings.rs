@@ -28,7 +28,7 @@ fn failure(test: &str, overrides: &[&str]) -> String {
 #[test]
 fn a_drain_names_the_missing_budget_and_the_shared_node() {
     let output = failure("settings-drain", &[DRAIN]);
-    assert!(output.contains("it has no PodDisruptionBudget; they all ran on one node"), "{output}");
+    assert!(output.contains("it has no PodDisruptionBudget - they all ran on one node"), "{output}");
     let output =
         failure("settings-single", &[DRAIN, "services.web.replicas=1", r#"services.web.running=[(node: "n1")]"#]);
     assert!(output.contains("it has one replica") && !output.contains("PodDisruptionBudget"), "{output}");
@@ -115,7 +115,7 @@ fn a_failed_start_near_the_end_is_inconclusive_and_a_slow_one_is_not() {
         scratch.code_and_output(&["run", "s.ron", "--no-report", "--set", &fault, "--set", &liveness]).1
     };
     let output = run("5min", "()");
-    assert!(output.contains("shop: INCONCLUSIVE") && output.contains("lengthen the run"), "{output}");
+    assert!(output.contains("shop: INCONCLUSIVE") && output.contains("raise `duration`"), "{output}");
     assert!(run("5min40s", "None").contains("shop: PASSED"));
 }
 

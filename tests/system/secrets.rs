@@ -67,7 +67,7 @@ fn an_audit_of_a_scenario_shows_no_comment_next_to_a_remedy() {
 #[test]
 fn a_generated_workflow_that_uploads_all_results_excludes_the_patch() {
     assert!(include_str!("../../src/templates/ci.yml").contains("  !results/**/remedies.diff\n"));
-    assert!(include_str!("../../src/templates/gitlab-ci.yml").contains("exclude: [results/**/remedies.diff]"));
+    assert!(include_str!("../../src/templates/gitlab-ci.yml").contains("exclude: [results/**/remedies.diff, "));
 }
 
 /// A repository whose `gameday.ron` has `options` for a target that is not reviewed.

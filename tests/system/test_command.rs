@@ -112,10 +112,10 @@ fn a_snapshot_shows_verdicts_first_and_only_what_exceeds_the_tolerance() {
     let scratch = project("snapshots");
     scratch.expect(0, "test --update --cap 16");
     insta::assert_snapshot!(scratch.read("snapshots/days@a@slow.test.snap"));
-    scratch.replace("web.ron", r#"mean: "20ms""#, r#"mean: "20.4ms""#);
+    scratch.replace("web.ron", r#"mean: "20ms""#, r#"mean: "20.8ms""#);
     scratch.expect(0, "test --cap 16");
     assert!(scratch.expect(4, "test --tolerance 1% --cap 16").contains("accept them with `gameday test --update`"));
-    scratch.replace("web.ron", "20.4ms", "30ms");
+    scratch.replace("web.ron", "20.8ms", "30ms");
     scratch.replace("web.ron", "99%", "9%");
     insta::assert_snapshot!(scratch.expect(4, "test --quiet --filter a::calm --cap 16"));
     scratch.expect(0, "test --update --cap 16");

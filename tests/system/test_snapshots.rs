@@ -52,6 +52,77 @@ fn other_seeds_leave_a_snapshot_unchanged() {
     assert!(unchanged >= 19, "{unchanged} of 20");
 }
 
+/// The fault hits the primary in one replication of three.
+const FAILOVER: &str = r#"Scenario(
+    name: "Failover", duration: "90s", seed: 3,
+    components: { "data": Database(replication: Leader(synchronous: Any(1), failover: After("2s"))) },
+    services: {
+        "web": (replicas: 2, workers: None, endpoints: { "get": [Call(to: "db/write", policies: [Timeout("1s")])] }),
+        "db": (replicas: 3, endpoints: { "write": [Work("3ms"), Use(of: "data", to: "write")] }),
+    },
+    workloads: { "users": (to: "web/get", rate: "20/s") },
+    faults: [(what: Pause, target: (service: "db", count: 1), when: At("20s"), lasts: "20s")],
+    expect: [(slo: "users", good: "80%", within: "500ms")],
+)"#;
+
+#[test]
+fn a_snapshot_catches_harm_that_the_first_replication_lacks_and_names_one_that_shows_it() {
+    let scratch = Scratch::new("snapshot-sample", "s.ron", FAILOVER);
+    assert_eq!(scratch.json(0, "run s.ron --reps 1 --no-report")["troubles"], serde_json::json!([]));
+    scratch.expect(0, "test --update --cap 64");
+    assert!(!scratch.read("snapshots/s.test.snap").contains("\nincident "), "not every replication has the incident");
+
+    scratch.replace("s.ron", "After(\"2s\")", "After(\"8s\")");
+    let test = &scratch.json(4, "test --cap 64")["tests"][0];
+    assert!(test["changes"][0].as_str().unwrap().starts_with("harm requests: "), "{test}");
+
+    let command = test["command"].as_str().unwrap().strip_prefix("gameday ").unwrap();
+    let shown = scratch.json(0, &format!("{command} --no-report"));
+    assert!(shown["troubles"][0]["size"].as_u64() > Some(120), "{shown}");
+}
+
+#[test]
+fn a_renamed_service_changes_only_its_own_lines() {
+    let scratch = Scratch::new("snapshot-rename", "s.ron", FAILOVER);
+    scratch.expect(0, "test --update --cap 64");
+
+    scratch.write("s.ron", &FAILOVER.replace("\"db", "\"store"));
+    let expected = ["added: store.replicas.mean: 3 replicas", "removed: db.replicas.mean: 3 replicas"];
+    assert_eq!(scratch.json(4, "test --cap 64")["tests"][0]["changes"], serde_json::json!(expected));
+}
+
+#[test]
+fn an_incident_of_every_replication_is_compared() {
+    let scratch = Scratch::new("snapshot-incident", "s.ron", &FAILOVER.replace("count: 1", "pod: 0"));
+    scratch.expect(0, "test --update --cap 16");
+
+    scratch.replace("s.ron", "At(\"20s\")", "At(\"30s\")");
+    assert!(scratch.expect(4, "test --cap 16").contains("of users, start: 20"));
+}
+
+#[test]
+fn the_snapshot_of_a_shop_with_twelve_services_is_short() {
+    let scratch = Scratch::new("snapshot-short", "s.ron", include_str!("../../scripts/benchmark/shop.ron"));
+    scratch.expect(0, "test --update --cap 16");
+    assert!(scratch.read("snapshots/s.test.snap").lines().count() <= 50);
+}
+
+#[test]
+fn a_snapshot_of_release_0_3_is_compared_by_its_own_rules_with_a_hint() {
+    let scratch = Scratch::new("snapshot-0-3", "shop.ron", SHOP);
+    scratch.write("snapshots/shop.test.snap", include_str!("../fixtures/inputs/shop-c19037f3.test.snap"));
+    assert!(scratch.expect(0, "test --cap 16").contains("is from an earlier release"));
+
+    scratch.write("shop.ron", &SHOP.replace("seed: 1", "seed: 2"));
+    scratch.expect(0, "test --cap 16");
+    scratch.write("shop.ron", &SHOP.replace("count: 3", "count: 4"));
+    assert!(scratch.expect(4, "test --cap 16").contains("snapshot: cost: "));
+
+    scratch.write("shop.ron", SHOP);
+    scratch.expect(0, "test --update --cap 16");
+    assert!(!scratch.expect(0, "test --cap 16").contains("earlier release"));
+}
+
 #[test]
 fn a_snapshot_of_release_0_2_is_compared_on_what_it_has() {
     let scratch = Scratch::new("snapshot-earlier", "shop.ron", &SHOP.replace("count: 3", "count: 4"));

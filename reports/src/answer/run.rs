@@ -9,6 +9,7 @@ use sim_core::order::Order;
 use sim_core::results::{Check, Results, Verdict};
 
 use super::Answer;
+use crate::summary::root_cause::{self, EFFECT, Explained};
 use crate::summary::{self, incident, requests};
 use crate::verdict::counted_conditions;
 use crate::{check_descriptions, format, journeys};
@@ -104,6 +105,11 @@ fn reasons(answer: &mut Answer, results: &Results) {
     let failed = counted_conditions(results).into_iter().filter(|_| results.checked(Verdict::Fail) > 0);
     let mut failed = failed.filter(|own| own.verdict == Verdict::Fail && own.kind != ConditionKind::Unrecovered);
     failed.next().iter().for_each(|own| answer.reason("Also failed", &own.message));
+    if let Some((_, causes)) = root_cause::of_checks(results).into_iter().next() {
+        for (label, text) in causes.into_iter().take(2).map(Explained::in_sentences) {
+            answer.reason(label, &text);
+        }
+    }
     if let Some(worst) = incident::incidents(results).into_iter().next() {
         let label = if results.troubles.len() > 1 { "Worst incident" } else { "Incident" };
         let label = match results.sample().replications {
@@ -115,8 +121,8 @@ fn reasons(answer: &mut Answer, results: &Results) {
             .context
             .into_iter()
             .filter(|(label, _)| ["Trigger", incident::PRECEDED_BY, "Began before"].contains(label));
-        let mut causes = worst.causes;
-        causes.order_by_key(|(label, _)| *label == "Effect");
+        let mut causes: Vec<_> = worst.causes.into_iter().map(Explained::in_sentences).collect();
+        causes.order_by_key(|(label, _)| *label == EFFECT);
         trigger.take(1).chain(causes).take(FACTS_MAX).for_each(|(label, text)| answer.reason(label, &text));
     }
     summary::first_causes(results).iter().for_each(|text| answer.reason("Cause", text));
@@ -173,7 +179,7 @@ fn next_step(results: &Results) -> (String, Option<(&'static str, &'static str)>
             (format!("Correct the timing or the settings of {}: {}.", own.subject, own.help), None)
         }
         (Verdict::Inconclusive, Some(condition)) if condition.kind == ConditionKind::Chance => {
-            step("Add replications until the fault has hit every kind of victim:", "run", " --reps auto")
+            step("Add replications until the fault has hit everything that it can:", "run", " --reps auto")
         }
         (Verdict::Inconclusive, Some(condition)) => (format!("{}.", format::capitalised(&condition.help)), None),
         _ if results.checks.iter().any(is_undecided) => {

@@ -3,6 +3,7 @@
 use sim_core::harm::Harm;
 use sim_core::results::{Alarm, DegradedPeriod, Notice, Results};
 
+use super::root_cause::Explained;
 use super::{LISTED_MAX, rest, root_cause};
 use crate::format;
 
@@ -24,7 +25,7 @@ pub(crate) struct Incident {
     /// replications had an incident.
     pub(crate) context: Vec<Fact>,
     /// The root cause and what it led to.
-    pub(crate) causes: Vec<Fact>,
+    pub(crate) causes: Vec<Explained>,
     /// The alerts that fired, if the scenario has monitoring.
     pub(crate) alerts: Option<Fact>,
 }
@@ -58,15 +59,20 @@ pub(crate) fn omitted(results: &Results, listed: usize) -> Option<String> {
     Some(format!("{} ({}).", sentence.trim_end_matches('.'), labels.join(", ")))
 }
 
-/// Two paragraphs for each incident: what happened, and its causes.
+/// A paragraph for each failed check without an incident, and two for each incident: what happened, and its causes.
 pub(super) fn sentences(results: &Results) -> Vec<String> {
     let sentence = |(label, text): &Fact| format!("{label}: {text}.");
     let mut sentences = Vec::new();
+    for (check, causes) in root_cause::of_checks(results) {
+        let causes: String = causes.into_iter().map(|cause| format!(" {}", sentence(&cause.in_sentences()))).collect();
+        sentences.push(format!("No incident explains why {check} failed.{causes}"));
+    }
     for Incident { period, impact, context, causes, alerts } in incidents(results) {
         let context = context.iter().chain(&alerts).map(|fact| format!(" {}", sentence(fact)));
         sentences.push(format!("Incident from {period}: {impact}.{}", context.collect::<String>()));
         if !causes.is_empty() {
-            sentences.push(causes.iter().map(sentence).collect::<Vec<_>>().join(" "));
+            let causes = causes.into_iter().map(|cause| sentence(&cause.in_sentences()));
+            sentences.push(causes.collect::<Vec<_>>().join(" "));
         }
     }
     sentences.extend(omitted(results, LISTED_MAX));

@@ -9,6 +9,7 @@ use crate::format;
 
 /// The maximum number of alert names listed in one sentence.
 const NAMES_MAX: usize = 8;
+const SILENT: &str = "Alerts that did not fire";
 
 /// Returns one sentence per alert outcome (such as fired or silent), and one per observability gap (such as lost logs).
 pub(crate) fn sentences(results: &Results) -> Vec<String> {
@@ -55,14 +56,14 @@ pub(super) fn undetected(results: &Results) -> String {
 fn outcomes(results: &Results, rules: &[AlertRule]) -> Vec<String> {
     let with = |outcome| rules.iter().filter(move |rule| rule.outcome == outcome);
     let silent = names(with(AlertOutcome::Silent).filter(|rule| rule.reason.is_empty()));
-    let with_reason = if silent.is_empty() { "Silent" } else { "Also silent" };
+    let with_reason = if silent.is_empty() { SILENT } else { "Other alerts that did not fire" };
     let lists = [
         ("Alerts that fired", names(with(AlertOutcome::Fired))),
         ("Fired with a caveat", explained(with(AlertOutcome::Fired).filter(|rule| !rule.reason.is_empty()))),
         ("Fired without the fault too (not a detection)", names(with(AlertOutcome::FiredWithoutFault))),
-        ("Silent", silent),
+        (SILENT, silent),
         (with_reason, explained(with(AlertOutcome::Silent).filter(|rule| !rule.reason.is_empty()))),
-        ("Not evaluable", explained(with(AlertOutcome::NotEvaluable))),
+        ("Alerts that could not be evaluated", explained(with(AlertOutcome::NotEvaluable))),
         ("Not applicable (absence of something that is not simulated)", names(with(AlertOutcome::NotApplicable))),
     ];
     let replication = crate::summary::sample::in_described(results);

@@ -44,11 +44,11 @@ fn outcome(release: &Release<'_>) -> String {
     format!("{}: {}{reason}{affected}{}{detected}.", release.name, release.ending(), incidents(release))
 }
 
-/// Returns a clause about the incidents that a release triggered, or an empty string: "; triggered 1 incident
-/// (inferred): backlog in events (1,229 messages)".
+/// Returns a clause about the incidents that a release triggered, or an empty string: "; probably triggered 1
+/// incident: backlog in events (1,229 messages)".
 fn incidents(release: &Release<'_>) -> String {
     if release.incidents.is_empty() {
-        return if release.is_suspected { "; triggered incidents in some replications (inferred)" } else { "" }
+        return if release.is_suspected { "; probably triggered incidents in some replications" } else { "" }
             .to_owned();
     }
     let describe = |(incident, _): &(&DegradedPeriod, bool)| {
@@ -58,9 +58,12 @@ fn incidents(release: &Release<'_>) -> String {
         format!("{} in {} ({size})", harm.label(), incident.subject)
     };
     let each: Vec<String> = release.incidents.iter().map(describe).collect();
-    let status = if release.incidents.iter().all(|(_, is_confirmed)| *is_confirmed) { "confirmed" } else { "inferred" };
     let count = format::plural(each.len() as f64, "incident");
-    format!("; triggered {count} ({status}): {}", format::list(&each, INCIDENTS_MAX))
+    let list = format::list(&each, INCIDENTS_MAX);
+    match release.incidents.iter().all(|(_, is_confirmed)| *is_confirmed) {
+        true => format!("; triggered {count} (confirmed): {list}"),
+        false => format!("; probably triggered {count}: {list}"),
+    }
 }
 
 /// Describes a pipeline's DORA metrics: "shop: 7 deployments from 9 pushes, lead time 1 h 2 min (elite), change failure

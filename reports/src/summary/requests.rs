@@ -111,8 +111,17 @@ pub(crate) fn errors(results: &Results) -> Option<String> {
     let failed = metrics_by_subject::run(results)?.failed;
     let total: f64 = failed.iter().map(|(_, count)| count).sum();
     let main = failed.iter().take(LISTED_MAX).filter(|(_, count)| *count >= 0.01 * total);
-    let main = main.map(|(error, count)| format!("{:.0}% {}", 100.0 * count / total, error.replace(['_', '-'], " ")));
+    let main = main.map(|(error, count)| format!("{:.0}% {}", 100.0 * count / total, error_in_words(error)));
     Some(main.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+}
+
+fn error_in_words(error: &str) -> String {
+    match error {
+        "dependency" => "failed call to a dependency".to_owned(),
+        "error" => "error response".to_owned(),
+        "no_backend" => "no available replica".to_owned(),
+        _ => error.replace(['_', '-'], " "),
+    }
 }
 
 /// One clause each for slow, degraded and incorrect responses, if there are enough to report.
@@ -156,9 +165,13 @@ pub(crate) fn backlog(results: &Results) -> Option<String> {
 }
 
 /// Formats the run's latency percentiles: "p50 57.0 ms, p95 88.9 ms, p99 108 ms (successful requests)".
-pub(crate) fn latency(results: &Results) -> Option<String> {
+pub(crate) fn latency(results: &Results, with_margins: bool) -> Option<String> {
     let percentiles = PERCENTILES.iter().zip(metrics_by_subject::run(results)?.percentiles).take(3);
-    let percentiles = percentiles.filter_map(|((_, name), metric)| Some(format!("{name} {}", percentile(metric?)?)));
+    let percentiles = percentiles.filter_map(|((_, name), metric)| {
+        let metric = metric.filter(|metric| metric.value.is_finite())?;
+        let value = if with_margins { percentile(metric)? } else { format::milliseconds(metric.value) };
+        Some(format!("{name} {value}"))
+    });
     let percentiles: Vec<String> = percentiles.collect();
     let mixed = if metrics_by_subject::rows(results, "workload").len() > 1 { ", all workloads" } else { "" };
     let list = percentiles.join(", ");

@@ -3,40 +3,72 @@
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
-use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
+use sim_core::root_cause::{CHECK_CAUSES, Cause, Evidence, Metastable, Why};
 
 use super::LISTED_MAX;
 use super::incident::Fact;
 use super::sample::in_described;
 use crate::format;
 
+const ROOT_CAUSE: &str = "Root cause";
+/// The label of what the root cause led to.
+pub(crate) const EFFECT: &str = "Effect";
 /// The label of the fact that says what sustains an overload.
 pub(crate) const METASTABLE: &str = "Metastable failure";
 
 /// If a root cause explains at least this fraction of the failed or slow requests, the summary omits the percentage.
 const NEARLY_ALL: f64 = 0.95;
 
+/// One cause, and the facts that support it. None of them has a final full stop.
+pub(crate) struct Explained {
+    pub(crate) label: &'static str,
+    pub(crate) claim: String,
+    pub(crate) facts: Vec<String>,
+}
+
+impl Explained {
+    pub(crate) fn bare((label, claim): Fact) -> Explained {
+        Explained { label, claim, facts: Vec::new() }
+    }
+
+    /// The cause for running text, in which a second sentence has its facts.
+    pub(crate) fn in_sentences(self) -> Fact {
+        let facts = (!self.facts.is_empty()).then(|| format!(". Evidence: {}", self.facts.join("; ")));
+        (self.label, self.claim + &facts.unwrap_or_default())
+    }
+}
+
 /// The chain of causes, root first. A chain that equals that of the `previous` incident is not repeated.
-pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Fact> {
+pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Explained> {
     let Some((root, effects)) = why.chain.split_last() else { return Vec::new() };
     let links = |why: &Why| why.chain.iter().map(|cause| (cause.claim.clone(), cause.is_certain)).collect::<Vec<_>>();
     if previous.is_some_and(|previous| links(previous) == links(why)) {
-        return vec![("Root cause", "same as in the previous incident".to_owned())];
+        return vec![Explained::bare((ROOT_CAUSE, "same as in the previous incident".to_owned()))];
     }
-    let caveats = [
-        why.chain.iter().any(|cause| !cause.is_certain).then(|| "likely".to_owned()),
-        (why.share < NEARLY_ALL).then(|| format!("explains {} of the affected requests", percent(why.share))),
-        why.until_s.map(|at| format!("until operators throttled traffic at {}", format::clock(at))),
-    ];
-    let caveats: Vec<String> = caveats.into_iter().flatten().collect();
-    let caveats = if caveats.is_empty() { String::new() } else { format!(" ({})", caveats.join("; ")) };
+
+    let mut root = cause(ROOT_CAUSE, root);
+    if why.chain.iter().any(|cause| !cause.is_certain) {
+        root.claim += " (likely)";
+    }
+    if why.share < NEARLY_ALL {
+        root.facts.push(format!("it explains {} of the affected requests", percent(why.share)));
+    }
+    root.facts.extend(why.until_s.map(|at| format!("operators throttled traffic at {}", format::clock(at))));
+
     // List the root cause first. Otherwise, a hurried reader might scale up a service that only shows symptoms.
-    let mut facts = vec![("Root cause", cause(root) + &caveats)];
-    facts.extend(effects.iter().rev().map(|effect| ("Effect", cause(effect))));
-    facts.extend(why.metastable.as_ref().map(|failure| (METASTABLE, metastable(failure))));
-    let other = |(claim, share): &(String, f64)| format!("{claim} ({} of the affected requests)", percent(*share));
-    facts.extend(why.besides.as_ref().map(|besides| ("Other cause", other(besides))));
-    facts
+    let mut all = vec![root];
+    all.extend(effects.iter().rev().map(|effect| cause(EFFECT, effect)));
+    all.extend(why.metastable.as_ref().map(|failure| Explained::bare((METASTABLE, metastable(failure)))));
+    if let Some((claim, share)) = &why.besides {
+        all.push(Explained::bare(("Other cause", format!("{claim} ({} of the affected requests)", percent(*share)))));
+    }
+    all
+}
+
+/// The name and the causes of each failed check that no incident explains.
+pub(crate) fn of_checks(results: &Results) -> Vec<(&str, Vec<Explained>)> {
+    let rows = results.entries(CHECK_CAUSES, ["check", "why"]).into_iter();
+    rows.filter_map(|[check, why]| Some((check, causes(&serde_json::from_str(why).ok()?, None)))).collect()
 }
 
 fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
@@ -47,7 +79,7 @@ fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
     }
 }
 
-/// Summarises the `causes` table: "first cause of failed or slow requests: error at stock (97%)".
+/// Summarises the `causes` table: "cause of the failed or slow requests: error at stock (97%)".
 pub(super) fn first_causes(results: &Results) -> Option<String> {
     let mut causes: Vec<(String, f64)> = Vec::new();
     let ignores_slow = fails_only_availability(results);
@@ -66,7 +98,7 @@ pub(super) fn first_causes(results: &Results) -> Option<String> {
     let main: Vec<String> = main.map(|(name, count)| format!("{name} ({})", percent(count / all))).collect();
     let scope = in_described(results);
     let which = if ignores_slow { "failed" } else { "failed or slow" };
-    (!main.is_empty()).then(|| format!("first cause of {which} requests{scope}: {}", main.join(", ")))
+    (!main.is_empty()).then(|| format!("cause of the {which} requests{scope}: {}", main.join(", ")))
 }
 
 /// Whether some check does not pass, and no such check counts slow requests.
@@ -79,12 +111,9 @@ pub(super) fn fails_only_availability(results: &Results) -> bool {
         })
 }
 
-/// Describes a cause with its evidence: "stock is saturated from 0:02:00: load 2,480 req/s, capacity 1,600 req/s".
-fn cause(cause: &Cause) -> String {
+fn cause(label: &'static str, cause: &Cause) -> Explained {
     let from = cause.from_s.map_or_else(String::new, |from| format!(" from {}", format::clock(from)));
-    let evidence: Vec<String> = cause.evidence.iter().map(evidence).collect();
-    let colon = if evidence.is_empty() { "" } else { ": " };
-    format!("{}{from}{colon}{}", cause.claim, evidence.join("; "))
+    Explained { label, claim: format!("{}{from}", cause.claim), facts: cause.evidence.iter().map(evidence).collect() }
 }
 
 fn evidence(evidence: &Evidence) -> String {

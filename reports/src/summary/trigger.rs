@@ -32,7 +32,7 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
         (!events.is_empty()).then(|| (label, format!("{}{rest}", format::list(&events, NAMED_MAX))))
     };
     let name = |event: &Event| event.description.clone();
-    let caveat = if found.status == Status::Inferred { " (inferred)" } else { " (inferred, could not be tested)" };
+    let caveat = if found.status == Status::Inferred { "" } else { ", which could not be tested" };
     let began = results.troubles[index].from_s.unwrap_or(0.0);
     // The incident began at some time within its first sampling interval. One that has no start can have begun in any
     // of the first three, because so short a time before it does not count as healthy.
@@ -64,7 +64,9 @@ fn conclusion(found: &Attribution) -> Option<String> {
         _ => "disappears".to_owned(),
     };
     Some(match found.status {
-        Status::Inferred if found.events.is_empty() => "none found (inferred)".to_owned(),
+        Status::Inferred if found.events.is_empty() => {
+            "none found among the faults, releases and changes of load".to_owned()
+        }
         Status::Inferred => return None,
         Status::Confirmed => format!("{} (confirmed): the incident {effect} without it", causes.concat()),
         Status::Together => {

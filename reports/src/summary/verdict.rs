@@ -21,7 +21,7 @@ pub(crate) fn text(results: &Results) -> String {
     doubts.fold(text, |text, doubt| format!("{text}; {doubt}"))
 }
 
-/// The verdict in words: "FAILED (1 of 3 checks)", or "FAILED (unrecovered incident)" if only a condition failed.
+/// The verdict in words: "FAILED (2 of 3 checks passed)", or "FAILED (unrecovered incident)" if only a condition failed.
 ///
 /// Unless the run failed, the text also names any incidents, data loss or backlog, so that a pass cannot hide them.
 fn verdict_text(results: &Results) -> String {
@@ -35,7 +35,7 @@ fn verdict_text(results: &Results) -> String {
         (0, Some(_)) if verdict == Verdict::Pass => "steady state".to_owned(),
         (0, Some(condition)) if is_in_title(results, condition) => check_descriptions::totals(results),
         (0, Some(condition)) => label(condition).to_owned(),
-        (count, _) => format!("{count} of {} checks", results.checks.len()),
+        _ => format!("{} of {} checks passed", results.checked(Verdict::Pass), results.checks.len()),
     };
     if verdict == Verdict::Fail {
         format!("FAILED ({because})")
@@ -74,16 +74,16 @@ mod tests {
     #[test]
     fn the_worst_check_decides_the_verdict() {
         let mut results = run_fixtures::checked();
-        assert_eq!(text(&results), "FAILED (1 of 4 checks)");
+        assert_eq!(text(&results), "FAILED (2 of 4 checks passed)");
         results.checks.remove(1);
-        assert_eq!(text(&results), "INCONCLUSIVE (1 of 3 checks), with 1 incident");
+        assert_eq!(text(&results), "INCONCLUSIVE (2 of 3 checks passed), with 1 incident");
         results.checks.remove(1);
-        assert_eq!(text(&results), "PASSED (2 of 2 checks), with 1 incident");
+        assert_eq!(text(&results), "PASSED (2 of 2 checks passed), with 1 incident");
         let mut failed = results.clone();
         failed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Fail, String::new(), String::new())]);
         assert_eq!(text(&failed), "FAILED (aborted by the guard)");
         results.troubles.clear();
-        assert_eq!(text(&results), "PASSED (2 of 2 checks)");
+        assert_eq!(text(&results), "PASSED (2 of 2 checks passed)");
     }
 
     #[test]

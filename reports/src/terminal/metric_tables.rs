@@ -64,6 +64,15 @@ pub(super) fn brief(results: &Results, kind: &str, most: usize, width: usize, pe
         ranking.sort(&mut rows, |row| ((kind, row.subject), load(row)));
         omitted = rows.split_off(most);
     }
+
+    // A mean utilisation would hide the replicas that are saturated.
+    let causes = results.troubles.iter().flat_map(|incident| &incident.why.chain);
+    for cause in causes.filter(|cause| ["hot key", "uneven load"].contains(&cause.kind.as_str())) {
+        for row in rows.iter_mut().filter(|row| row.subject == cause.at) {
+            row.loads = [None; 2];
+        }
+    }
+
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

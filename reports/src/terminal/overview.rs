@@ -2,9 +2,10 @@
 
 use sim_core::results::Results;
 
-use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
+use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, paragraph, wrapped};
 use crate::format;
 use crate::summary::incident::{self, Incident};
+use crate::summary::root_cause::{self, EFFECT, Explained};
 use crate::summary::{self, cluster, data_anomalies, monitoring, releases_and_dora, requests};
 
 /// The column at which the text beside a section heading starts.
@@ -34,23 +35,64 @@ pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
-/// Formats a section for each of the `most` worst incidents, followed by a count of the remaining incidents. Without
-/// incidents, it names the replication that the later sections describe.
-pub(super) fn incidents(results: &Results, most: usize, width: usize, pen: Pen) -> Vec<Vec<String>> {
-    let section = |Incident { period, impact, context, causes, alerts }| {
-        let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
-        let indent = facts.iter().map(|(label, _)| display_width(label)).max().unwrap_or(0) + 2 * GAP;
-        let mut lines = pen.labelled((BOLD, "INCIDENT"), &period, INDENT, width);
-        for (label, text) in facts {
-            lines.extend(pen.labelled((BOLD, &format!("  {label}")), &text, indent, width));
-        }
-        lines
-    };
-    let mut sections = Vec::from_iter(incident::incidents(results).into_iter().take(most).map(section));
-    let omitted = incident::omitted(results, sections.len());
-    sections.extend(summary::sample::described(results).map(|text| wrapped(&text, width)));
-    sections.last_mut().into_iter().zip(omitted).for_each(|(last, text)| last.extend(wrapped(&text, width)));
+/// The most supporting facts that are listed below a root cause, and below each of its effects.
+#[derive(Clone, Copy)]
+pub(super) struct Facts {
+    pub(super) of_root: usize,
+    pub(super) of_effects: usize,
+}
+
+impl Facts {
+    pub(super) const ALL: Facts = Facts { of_root: usize::MAX, of_effects: usize::MAX };
+}
+
+/// How the latency percentiles of all requests are shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Latency {
+    None,
+    Plain,
+    WithMargins,
+}
+
+/// Formats a section for each of the first `most` failed checks without an incident and of the `most` worst incidents,
+/// followed by a count of the remaining incidents. Without incidents, it names the replication that the output describes.
+pub(super) fn causes(results: &Results, most: usize, facts: Facts, width: usize, pen: Pen) -> Vec<Vec<String>> {
+    let mut sections = Vec::new();
+    for (check, causes) in root_cause::of_checks(results).into_iter().take(most) {
+        let title = format!("why {check} failed");
+        sections.push(section(("CAUSE", &title), &causes, facts, width, pen));
+    }
+
+    let incidents = incident::incidents(results);
+    let listed = incidents.len().min(most);
+    for Incident { period, impact, context, causes, alerts } in incidents.into_iter().take(most) {
+        let mut rows: Vec<Explained> = [("Impact", impact)].into_iter().chain(context).map(Explained::bare).collect();
+        rows.extend(causes);
+        rows.extend(alerts.map(Explained::bare));
+        sections.push(section(("INCIDENT", &period), &rows, facts, width, pen));
+    }
+
+    let last_sentence = incident::omitted(results, listed).or_else(|| summary::sample::described(results));
+    let lines = last_sentence.map(|text| wrapped(&text, width)).unwrap_or_default();
+    match sections.last_mut() {
+        Some(last) => last.extend(lines),
+        None => sections.push(lines),
+    }
     sections
+}
+
+fn section((heading, title): (&str, &str), rows: &[Explained], most: Facts, width: usize, pen: Pen) -> Vec<String> {
+    let indent = rows.iter().map(|row| display_width(row.label)).max().unwrap_or(0) + 2 * GAP;
+    let mut lines = pen.labelled((BOLD, heading), title, INDENT, width);
+    for Explained { label, claim, facts } in rows {
+        lines.extend(pen.labelled((BOLD, &format!("  {label}")), claim, indent, width));
+
+        let margin = if 2 * indent > width { 2 * GAP } else { indent };
+        for fact in facts.iter().take(if *label == EFFECT { most.of_effects } else { most.of_root }) {
+            lines.extend(paragraph(&format!("{:margin$}- ", ""), fact, width).lines().map(str::to_owned));
+        }
+    }
+    lines
 }
 
 /// The findings about data, releases, the cluster and monitoring. A section without findings is empty.
@@ -73,8 +115,8 @@ pub(super) fn findings(results: &Results, width: usize, pen: Pen) -> [Vec<String
     })
 }
 
-/// The request totals with their errors and causes, and with `has_latency` the latency percentiles.
-pub(super) fn requests(results: &Results, has_latency: bool, width: usize, pen: Pen) -> Vec<String> {
+/// The request totals with their errors and causes, and the `latency` percentiles.
+pub(super) fn requests(results: &Results, latency: Latency, width: usize, pen: Pen) -> Vec<String> {
     let mut lines = pen.labelled((BOLD, "REQUESTS"), &requests::totals(results), INDENT, width);
     let details = [
         requests::errors(results).map(|errors| format!("errors: {errors}")),
@@ -83,8 +125,9 @@ pub(super) fn requests(results: &Results, has_latency: bool, width: usize, pen: 
         summary::first_causes(results),
     ];
     lines.extend(details.iter().flatten().flat_map(|detail| indented(detail, INDENT, width)));
-    if let Some(latency) = requests::latency(results).filter(|_| has_latency) {
-        lines.extend(pen.labelled((BOLD, "LATENCY"), &latency, INDENT, width));
+    if let Some(text) = requests::latency(results, latency == Latency::WithMargins).filter(|_| latency != Latency::None)
+    {
+        lines.extend(pen.labelled((BOLD, "LATENCY"), &text, INDENT, width));
     }
     let range = |(metric, low, high): (&str, f64, f64)| {
         let (name, unit) = metric.strip_prefix("latency.").map_or(("errors", "%"), |name| (name, "ms"));

@@ -71,7 +71,9 @@ fn verdicts(Judged { assessment, .. }: &Judged, with_passed: bool) -> Vec<Line> 
     for check in assessment.check_results() {
         verdicts.push((format!("check {}", reports::suite::requirement(&check)), check.verdict.label().to_owned()));
     }
-    for condition in assessment.conditions().iter().filter(|condition| with_passed || condition.verdict != Verdict::Pass) {
+    for condition in
+        assessment.conditions().iter().filter(|condition| with_passed || condition.verdict != Verdict::Pass)
+    {
         let harm = condition.harm.map(|harm| format!(" {}", harm.id())).unwrap_or_default();
         let key = format!("condition {}{harm} {}", condition.kind.id(), condition.subject);
         verdicts.push((key.trim_end().to_owned(), condition.verdict.label().to_owned()));

@@ -124,7 +124,7 @@ fn a_load_spike_warns_of_extrapolation_unless_the_recording_had_a_similar_spike(
 #[test]
 fn run_marks_an_unvalidated_scenario_as_unreliable() {
     let (_, text) = output(&calibrated("calibrated-unvalidated", "Unvalidated"), &["run", "s.ron", "--no-report"]);
-    assert!(text.contains("PASSED (1 of 1 checks); unreliable: the scenario was not validated"), "{text}");
+    assert!(text.contains("PASSED (1 of 1 checks passed); unreliable: the scenario was not validated"), "{text}");
 }
 
 #[test]

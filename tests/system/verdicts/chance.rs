@@ -53,7 +53,7 @@ fn assert_says(scratch: &Scratch, code: i32, command: &str, text: &str) {
 fn a_fault_that_spares_the_database_does_not_pass() {
     let scratch =
         extend(SHOP, r#"faults: [(name: "hang", what: Pause, target: (count: 1), when: At("30s"), lasts: "30s")]"#);
-    assert_says(&scratch, 99, RUN_ONCE, "the fault hang never hit db");
+    assert_says(&scratch, 99, RUN_ONCE, "the fault hang hits, and it has not yet hit db");
     assert_says(&scratch, 99, RUN, "FAILED");
     assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
 }
@@ -63,7 +63,7 @@ fn a_test_loses_every_zone() {
     let fields = r#"regions: { "eu": (zones: 3) }, faults: [(what: LoseZone, when: At("30s"), lasts: "20s")],
         expect: Replace([(slo: "users", good: "60%")])"#;
     let scratch = extend(SHOP, fields);
-    assert_says(&scratch, 99, RUN_ONCE, "never hit zone");
+    assert_says(&scratch, 99, RUN_ONCE, "has not yet hit zone");
     scratch.expect(0, "test s.ron --cap 16");
 }
 
@@ -73,7 +73,7 @@ fn the_primary_of_a_database_is_a_kind_of_victim() {
         services: { "db": (replicas: 7, endpoints: { "get": [Use(of: "data", to: "write")] }) },
         workloads: { "users": (keys: Uniform(keys: 100)) },
         faults: [(what: Pause, target: (service: "db", count: 1), when: At("30s"), lasts: "20s")]"#;
-    assert_says(&extend(SHOP, fields), 99, RUN_ONCE, "never hit the primary of db");
+    assert_says(&extend(SHOP, fields), 99, RUN_ONCE, "has not yet hit the primary of db");
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn counts_and_maxima_must_hold_in_every_replication() {
     ] {
         let scratch = extend(STORE, &format!("expect: [({check})]"));
         assert_says(&scratch, 99, &format!("{RUN} --reps 16"), reason);
-        assert_says(&scratch, 99, RUN_ONCE, "never hit the leader of kv");
+        assert_says(&scratch, 99, RUN_ONCE, "has not yet hit the leader of kv");
         assert_eq!(scratch.json(99, "test s.ron")["tests"][0]["status"], "fail");
     }
 }

@@ -27,7 +27,7 @@ use sim_core::results::{Check, Verdict};
 use sim_core::stats::{Interval, mean};
 
 use super::check_estimates::{self, Chance, CheckEstimate, requests_to_decide};
-use super::schedule::FEWEST;
+use super::schedule::{FEWEST, more_replications};
 use super::{AssessedCheck, CheckId, Evidence};
 use crate::metrics::alerts::AlertSample;
 use crate::metrics::check_samples::{CheckSample, Observation, Rule};
@@ -35,13 +35,12 @@ use crate::metrics::confidence_intervals::Support;
 use crate::metrics::confidence_intervals::share::Share;
 use crate::metrics::{LEVEL, PROBABILITY};
 
-const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare; use a \
-                          longer run or more replications";
+const FEW_TRIALS: &str = "errors are random here, and too few requests were measured to show that they are this rare";
 const UNSTARTED_JOURNEYS: &str = "the `users` were held up, and the journeys that they did not start could change this; \
     use a `rate`, or check `journeys.completed`";
-const UNFINISHED_JOURNEYS: &str = "the journeys that are still under way at the end could change this; lengthen the run, or \
+const UNFINISHED_JOURNEYS: &str = "the journeys that are still under way at the end could change this; raise `duration`, or \
                                    add a `warm_up` that is longer than a journey";
-const ONE_OUTCOME: &str = "one replication cannot show how often this happens; use more replications";
+const ONE_OUTCOME: &str = "one replication cannot show how often this happens";
 /// A replication can stand for a failed check if it misses the limit by this fraction of the check's own miss.
 const TYPICAL_MISS: f64 = 0.5;
 
@@ -129,7 +128,7 @@ fn check(index: usize, samples: &[&CheckSample], chance: &Chance) -> AssessedChe
         Some(found) => judge(samples, (&values, misses), found, chance.is_steady),
         None if samples.iter().all(|sample| sample.observation == Observation::EmptyWindow) => {
             let help = match rule.during {
-                During::Recovered(_) => "give the faults a `lasts` that ends early enough, or lengthen the run",
+                During::Recovered(_) => "give the faults a `lasts` that ends early enough, or raise `duration`",
                 _ => "move the window or the faults into the measured part of the run",
             };
             (
@@ -216,8 +215,11 @@ fn judge(
         return (Verdict::Fail, reason);
     }
 
+    let shortage = found.share.and_then(|share| Some(requests_to_decide(samples[0], share)? as f64 / share.requests));
+    let advice = more_replications(samples.len(), shortage);
+    let undecided = |reason: &str| (Verdict::Inconclusive, format!("{reason}; {advice}"));
     match rule.verdict(estimate.range.0, estimate.range.1) {
-        Verdict::Inconclusive => (Verdict::Inconclusive, doubt(samples[0], found)),
+        Verdict::Inconclusive => undecided(&doubt(samples[0], found)),
         Verdict::Pass if depends_on_unfinished_journeys(samples, estimate.range) => {
             let mut unfinished = samples.iter().filter_map(|sample| sample.unfinished_journeys);
             let reason = if unfinished.any(|unfinished| unfinished.unstarted > 0) {
@@ -227,8 +229,8 @@ fn judge(
             };
             (Verdict::Inconclusive, reason.to_owned())
         }
-        Verdict::Pass if has_few_trials(samples, estimate.value) => (Verdict::Inconclusive, FEW_TRIALS.to_owned()),
-        Verdict::Pass if rests_on_one_outcome(rule, values) => (Verdict::Inconclusive, ONE_OUTCOME.to_owned()),
+        Verdict::Pass if has_few_trials(samples, estimate.value) => undecided(FEW_TRIALS),
+        Verdict::Pass if rests_on_one_outcome(rule, values) => undecided(ONE_OUTCOME),
         Verdict::Pass if has_unmeasured_time(samples) => {
             let count = samples.len() - values.len();
             let reason = format!(
@@ -270,35 +272,24 @@ fn survivors(samples: &[&CheckSample]) -> Option<(f64, String)> {
     (share > most).then(|| (1.0 - share / most, reason))
 }
 
-/// Explains why a check whose estimated range includes its limit is inconclusive, and how to get a verdict.
+/// Explains why a check whose estimated range includes its limit is inconclusive.
 fn doubt(sample: &CheckSample, found: &CheckEstimate) -> String {
     if let Some(share) = found.share
         && let Some(needed) = requests_to_decide(sample, share)
     {
         let bursts = if share.burst >= 2.0 { ", because bad ones can come in bursts" } else { "" };
         return format!(
-            "too few requests were measured{bursts}: {} of about {} that would decide the check; use a longer run or \
-             more replications",
+            "too few requests were measured{bursts}: {} of about {} that would decide the check",
             grouped(share.requests as u64),
             grouped(needed)
         );
     }
 
     let reason = match found.estimate.support {
-        Support::Interval | Support::Value => {
-            "the confidence interval includes the limit; more replications will narrow it"
-        }
-        Support::CorrelatedBatches => {
-            "no confidence interval: the metric drifts during the run, and the limit is within its range; use several \
-             replications"
-        }
-        Support::FewBusyPeriods => {
-            "no confidence interval: the slow requests come from too few independent busy periods; use a longer run or \
-             more replications"
-        }
-        Support::FewRequests => {
-            "no confidence interval: too few requests were measured; use a longer run or more replications"
-        }
+        Support::Interval | Support::Value => "the value is too close to the limit to rule out chance",
+        Support::CorrelatedBatches => "the value changes during the run, and is on both sides of the limit",
+        Support::FewBusyPeriods => "the slow requests came in too few bursts to rule out chance",
+        Support::FewRequests => "too few requests were measured",
     };
     reason.to_owned()
 }

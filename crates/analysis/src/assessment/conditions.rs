@@ -207,7 +207,7 @@ fn incident(incident: &IncidentRecord) -> Condition {
         _ => (
             Verdict::Inconclusive,
             format!("{what}: the run ends too soon to show a recovery from the incident at {since}"),
-            "lengthen the run by a minute or more".to_owned(),
+            "raise `duration` by a minute or more".to_owned(),
         ),
     };
     let mut condition = Condition::new(ConditionKind::Unrecovered, subject, verdict, message, help);
@@ -290,7 +290,7 @@ fn overload(indices: &[usize], samples: &[&PileUp]) -> Option<AssessedCondition>
         piles_up && excess > noise * if subject.is_empty() { CERTAIN } else { CERTAIN * MESSAGE_SENSITIVITY };
     let (verdict, help) = match is_certain {
         true => (Verdict::Fail, format!("add capacity or, if that is intended, `allow: [Harm({named:?})]`")),
-        false => (Verdict::Inconclusive, "use a longer run or more replications".to_owned()),
+        false => (Verdict::Inconclusive, "raise `duration`".to_owned()),
     };
     let message = match piles_up {
         true => format!("{what} pile up, so a longer run would fail: {excess:.0} more than usual wait at the end"),

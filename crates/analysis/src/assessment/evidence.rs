@@ -52,6 +52,8 @@ pub struct Evidence {
     pub demands: u64,
     /// The work of the replication and of its runs across the unknowns, in steps that cost about as much as an event.
     pub work: u64,
+    /// The measured time in seconds, which amounts such as the cost cover. It is 0 for an estimate.
+    pub(super) measured_s: f64,
     /// How the strategies behaved. Only a study records it, and it does not affect the verdict.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<Behaviour>,
@@ -175,6 +177,7 @@ impl Evidence {
             is_steady: endings.is_steady() && incidents.iter().all(|incident| incident.harm() == Harm::Requests),
             random_faults: random_faults::measure(layout, replication),
             work: replication.work,
+            measured_s: replication.measure.measured(replication.end).as_secs_f64(),
             behaviour: None,
             headline: HEADLINE.map(|name| {
                 let found = values.iter().find(|own| own.metric.kind == "run" && own.metric.name == name);

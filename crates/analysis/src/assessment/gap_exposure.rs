@@ -50,7 +50,7 @@ pub(super) fn exposed(layout: &Layout<'_>, inputs: &Inputs, replication: &Replic
     // A drain that a budget blocks is reported as such, and more time would not end it.
     if cluster.nodes_to_replace > 0 && !cluster.refusals.iter().any(|own| own.is_open(replication.end)) {
         let message = format!("the run ends with {} of the nodes still to be replaced", cluster.nodes_to_replace);
-        let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("lengthen the run, or raise `surge`");
+        let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("raise `duration`, or raise `surge`");
         found.push(ExposedGap::new(ConditionKind::Gap, problem));
     }
     if cluster.pods_to_evict > 0 {

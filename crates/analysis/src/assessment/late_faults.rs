@@ -31,7 +31,7 @@ pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Option<Exp
     let message = first_injection(layout, replication)
         .or_else(|| escalation(layout, replication))
         .or_else(|| lost_service(layout, replication))?;
-    let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("lengthen the run by a minute or more");
+    let problem = Problem::new(Code::Unmeasured, TOO_SHORT, message).help("raise `duration` by a minute or more");
     Some(ExposedGap::new(ConditionKind::Gap, problem))
 }
 

@@ -69,6 +69,9 @@ pub struct Assessment {
     /// The [work](Evidence::work) of all replications.
     #[serde(skip)]
     work: u64,
+    /// The measured time of one replication in seconds. It is 0 if that is not known.
+    #[serde(skip)]
+    pub measured_s: f64,
 }
 
 /// Identifies a check within one scenario.
@@ -169,6 +172,7 @@ fn assess_estimates(replications: &[&Evidence]) -> Assessment {
         has_final_failure,
         is_estimate: replications[0].findings.is_some(),
         work: replications.iter().map(|evidence| evidence.work).sum(),
+        measured_s: replications[0].measured_s,
     }
 }
 

@@ -87,14 +87,14 @@ fn describe(layout: &Layout<'_>, kind: VictimKind) -> String {
     match kind {
         VictimKind::Service(id) => service(id).to_owned(),
         VictimKind::Group(id) => layout.pods[usize::from(id.0)].name.clone(),
-        VictimKind::AllPods(id) => format!("a node with all pods of {}", service(id)),
-        VictimKind::MostPods(id) => format!("the zone or node with the most pods of {}", service(id)),
+        VictimKind::AllPods(id) => format!("all pods of {} at once", service(id)),
+        VictimKind::MostPods(id) => format!("{} where it has the most pods", service(id)),
         VictimKind::Primary(id) => format!("the primary of {}", service(id)),
-        VictimKind::PlaceOfPrimary(id) => format!("the zone or node of the primary of {}", service(id)),
+        VictimKind::PlaceOfPrimary(id) => format!("the zone or node that runs the primary of {}", service(id)),
         VictimKind::Leader(id) => format!("the leader of {}", layout.consensus_group(id).0),
         VictimKind::Follower(group, member) => layout.member(group, member),
         VictimKind::Elected(group, member) => {
-            format!("{} while {} was the leader", layout.consensus_group(group).0, layout.member(group, member))
+            format!("{} while its member {} was the leader", layout.consensus_group(group).0, member.0)
         }
         VictimKind::Zone(region, zone) => {
             let number = zone.0 - layout.zones(region)[0].1.0;
@@ -151,8 +151,9 @@ pub(super) fn spared_victims(replications: &[&Evidence]) -> Vec<Condition> {
         kinds.retain(|_, hits| hits.count == 0 && hits.is_avoidable && !(hits.may_be_impossible && has_had_time));
         if !kinds.is_empty() {
             let spared: Vec<&str> = kinds.into_keys().collect();
-            let message = format!("the fault {name} never hit {}, although it could in another run", list(&spared));
-            let help = "use more replications".to_owned();
+            let message =
+                format!("chance decides what the fault {name} hits, and it has not yet hit {}", list(&spared));
+            let help = super::schedule::more_replications(replications.len(), None);
             found.push(Condition::new(ConditionKind::Chance, name, Verdict::Inconclusive, message, help));
         }
     }

@@ -22,6 +22,17 @@ const DEFAULT_CAP: u32 = 1_000;
 /// The first sample size after the stated one at which the results are assessed. Four replications too often all have
 /// a harm that only a third of the runs have.
 const FIRST_CHECKPOINT: u32 = 8;
+/// No advice asks for more replications than this.
+const ADVISED_MAX: f64 = 10_000.0;
+
+/// The advice for a verdict that `done` replications leave undecided, and that needs `factor` times as many if that is
+/// known. It names a number, because a small one would not enlarge the sample.
+pub(super) fn more_replications(done: usize, factor: Option<f64>) -> String {
+    match (done as f64 * factor.unwrap_or(4.0).max(2.0)).ceil().max(FIRST_CHECKPOINT.into()) {
+        wanted @ ..=ADVISED_MAX => format!("try `--set replications={wanted}`"),
+        _ => "raise `duration`, or move the limit away from the measured value".to_owned(),
+    }
+}
 
 /// The rule by which a command adds replications to those that a scenario states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,7 +15,8 @@ use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterato
 use sim_core::digest::Digest;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
-use sim_core::results::{DegradedPeriod, Results};
+use sim_core::results::{DegradedPeriod, Results, Table};
+use sim_core::root_cause::CHECK_CAUSES;
 use sim_core::sample::Sample;
 use sim_core::{Seed, SimDuration, Time};
 
@@ -302,6 +303,11 @@ impl<'a> Replications<'a> {
         } else {
             self.results(&[self.reduce(described)], described, Some(described), assessment)
         };
+
+        let measured = (&described.finished.replication, &described.metrics[..]);
+        let causes = metrics::failed_checks::unexplained(&self.layout, measured, assessment, &results.troubles);
+        let rows = causes.into_iter().map(|(check, why)| vec![check, serde_json::json!(why).to_string()]);
+        results.tables.push(Table::new(CHECK_CAUSES, "check,why", rows.collect()));
 
         results.digest = stated.digest;
         results.troubled = troubled.len() as u32;

@@ -72,7 +72,7 @@ fn the_harmful_fault_is_confirmed_as_the_trigger_and_a_simultaneous_harmless_one
     assert_eq!(named(&worst(&results), Role::Unrelated), ["fault b"]);
     let plain = simulate(&loaded);
     let described = [0, 1].map(|index| reports::describe_trigger(&plain, index));
-    assert_eq!(described, [Some("Preceded by: fault a (inferred).".to_owned()), None]);
+    assert_eq!(described, [Some("Preceded by: fault a.".to_owned()), None]);
     assert_eq!((results.digest, results.figures, results.troubles), (plain.digest, plain.figures, plain.troubles));
 }
 

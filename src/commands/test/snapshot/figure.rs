@@ -89,7 +89,11 @@ impl Figure {
         let (low, high) = range.unwrap_or((median, median));
 
         let is_valid = low <= median && median <= high && (high - low).is_finite() && (1..=size).contains(&count);
-        is_valid.then(|| Figure { points: [low, median, high], unit: unit.to_owned(), frequency: Frequency { count, size } })
+        is_valid.then(|| Figure {
+            points: [low, median, high],
+            unit: unit.to_owned(),
+            frequency: Frequency { count, size },
+        })
     }
 
     pub(super) fn median(&self) -> f64 {
@@ -204,7 +208,8 @@ mod tests {
     #[test]
     fn fishers_test_agrees_with_the_number_of_orders() {
         // All against none has the probability 1 / C(2n, n): 1 in 924 for six, and 1 in 3,432 for seven.
-        let is_significant = |size| Frequency { count: size, size }.is_significantly_above(Frequency { count: 0, size });
+        let is_significant =
+            |size| Frequency { count: size, size }.is_significantly_above(Frequency { count: 0, size });
         assert!(!is_significant(6) && is_significant(7));
     }
 

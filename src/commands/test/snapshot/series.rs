@@ -69,7 +69,11 @@ pub(super) struct Series {
 impl Series {
     /// The index and the value of each replication that has this quantity.
     pub(super) fn present(&self) -> impl Iterator<Item = (usize, f64)> {
-        self.values.iter().copied().enumerate().filter(|(_, value)| value.is_finite() && (*value > 0.0 || !self.is_harm))
+        self.values
+            .iter()
+            .copied()
+            .enumerate()
+            .filter(|(_, value)| value.is_finite() && (*value > 0.0 || !self.is_harm))
     }
 
     /// The index of the first replication whose value is nearest to `wanted`.

@@ -130,7 +130,7 @@ fn checks_in_a_short_run_near_saturation_are_conclusive_only_for_thresholds_far_
         assert_eq!(verdicts[3..], [Verdict::Pass, Verdict::Fail], "{seed}");
         let first = &results.checks[0];
         if first.verdict == Verdict::Inconclusive && first.low.is_none() {
-            assert!(first.reason.contains("too few independent busy periods"), "{first:?}");
+            assert!(first.reason.contains("too few bursts"), "{first:?}");
         }
     }
 }

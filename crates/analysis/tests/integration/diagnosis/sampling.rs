@@ -52,7 +52,7 @@ fn the_first_of_two_faults_in_one_interval_is_the_trigger() {
         (name: "second", what: Errors("100%"), target: (service: "vm"), when: At("3h4min"), lasts: "5min")"#;
     for interval in ["10s", "5min", "30min"] {
         let text = reports::describe_trigger(&day(interval, faults), 0);
-        assert_eq!(text.as_deref(), Some("Preceded by: fault first (inferred)."), "{interval}");
+        assert_eq!(text.as_deref(), Some("Preceded by: fault first."), "{interval}");
     }
 }
 

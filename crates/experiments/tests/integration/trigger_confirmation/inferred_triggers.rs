@@ -49,7 +49,7 @@ fn inference_does_not_blame_a_harmless_fault_even_if_no_other_trigger_exists() {
         assert!(results.troubles[0].trigger.as_ref().is_some_and(|trigger| trigger.starts_with("a traffic increase")));
         let results = simulate(&parse(&text("\"150/s\"", &faults(&[fault("decoy", what, "store", 0)]))));
         assert_trigger(&results, None);
-        assert!(summary(&results).contains("Trigger none found (inferred)"), "{}", summary(&results));
+        assert!(summary(&results).contains("Trigger none found among"), "{}", summary(&results));
     }
 }
 

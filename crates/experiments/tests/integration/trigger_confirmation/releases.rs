@@ -61,7 +61,7 @@ fn the_summary_of_a_release_that_fails_on_a_poison_record_lists_its_backlog_and_
     let output = summary(&run("poison-record", &[]));
     let (_, verdict) = output.split_once("billing v2: promoted").expect("the release has a verdict");
     assert!(
-        verdict.starts_with(", 993 requests affected; triggered ") && !output.contains("no requests affected"),
+        verdict.starts_with(", 993 requests affected; probably triggered ") && !output.contains("no requests affected"),
         "{output}"
     );
     assert!(verdict.contains("repeated operations in charges") && verdict.contains("backlog in events"), "{output}");
