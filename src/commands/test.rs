@@ -157,7 +157,7 @@ impl Session<'_> {
             ));
         }
         if updates {
-            let is_outdated = differences.is_earlier || !outcome.changes.is_empty();
+            let is_outdated = differences.is_earlier || differences.is_smaller || !outcome.changes.is_empty();
             let action = snapshot::update(&test.snapshot, judged, is_outdated)?;
             action.into_iter().for_each(|action| self.console.note(&format!("{action} {}", test.snapshot.display())));
             outcome.changes.clear();

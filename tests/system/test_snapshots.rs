@@ -68,7 +68,7 @@ const FAILOVER: &str = r#"Scenario(
 #[test]
 fn a_snapshot_catches_harm_that_the_first_replication_lacks_and_names_one_that_shows_it() {
     let scratch = Scratch::new("snapshot-sample", "s.ron", FAILOVER);
-    assert_eq!(scratch.json(0, "run s.ron --reps 1 --no-report")["troubles"], serde_json::json!([]));
+    assert!(scratch.json(0, "run s.ron --reps 1 --no-report")["troubles"].is_null());
     scratch.expect(0, "test --update --cap 64");
     assert!(!scratch.read("snapshots/s.test.snap").contains("\nincident "), "not every replication has the incident");
 
@@ -78,7 +78,7 @@ fn a_snapshot_catches_harm_that_the_first_replication_lacks_and_names_one_that_s
 
     let command = test["command"].as_str().unwrap().strip_prefix("gameday ").unwrap();
     let shown = scratch.json(0, &format!("{command} --no-report"));
-    assert!(shown["troubles"][0]["size"].as_u64() > Some(120), "{shown}");
+    assert!(shown["sample"]["troubles"][0]["size"].as_u64() > Some(120), "{shown}");
 }
 
 #[test]
@@ -135,4 +135,26 @@ fn a_snapshot_of_release_0_2_is_compared_on_what_it_has() {
     scratch.write("shop.ron", SHOP);
     scratch.expect(0, "test --update --cap 16");
     assert!(scratch.read("snapshots/shop.test.snap").contains("\ncost: "));
+}
+
+#[test]
+fn an_update_replaces_a_snapshot_of_a_much_smaller_sample() {
+    let scratch = Scratch::new("snapshot-grows", "shop.ron", SHOP);
+    scratch.expect(0, "test --update --cap 4");
+    scratch.expect(0, "test --update --cap 16");
+    assert!(scratch.read("snapshots/shop.test.snap").contains("replications: 16\n"));
+}
+
+#[test]
+fn a_stored_run_of_a_newer_release_only_costs_time() {
+    let scratch = Scratch::new("snapshot-newer-cache", "shop.ron", SHOP);
+    scratch.expect(0, "test --cap 4");
+
+    for entry in std::fs::read_dir(scratch.0.join("results/tests/cells")).unwrap() {
+        let path = entry.unwrap().path();
+        let text = std::fs::read_to_string(&path).unwrap();
+        let (before, after) = text.split_once("format").unwrap();
+        std::fs::write(path, format!("{before}format{}", after.replacen('3', "9", 1))).unwrap();
+    }
+    scratch.expect(0, "test --cap 4");
 }

@@ -30,6 +30,9 @@ pub(super) struct Judged {
     pub(super) error: Option<String>,
 }
 
+/// One estimate can decide a verdict, but a snapshot needs this many to know how much they vary.
+const FOR_RANGES: u32 = 16;
+
 struct Running<'a> {
     scenario: &'a Prepared,
     wanted: u32,
@@ -45,11 +48,20 @@ impl Running<'_> {
 
     /// Decides how many replications the test needs after those that it has.
     fn plan(&mut self, args: &TestArgs) {
+        if self.settled.is_some() {
+            return;
+        }
+
         let evidence = self.records.iter().map(|record| &record.evidence);
         let assessment = assess_stored(evidence).expect("this release stored the runs");
-        match Schedule::of_test(args.cap).next(&assessment) {
-            Some(next) => self.wanted = next,
-            None => self.settled = Some(assessment),
+        if let Some(next) = Schedule::of_test(args.cap).next(&assessment) {
+            self.wanted = next;
+            return;
+        }
+
+        self.settled = Some(assessment);
+        if args.update && self.scenario.summary.estimate_over.is_some() {
+            self.wanted = self.wanted.max(args.cap.map_or(FOR_RANGES, |cap| cap.min(FOR_RANGES)));
         }
     }
 }

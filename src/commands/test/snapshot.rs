@@ -26,7 +26,8 @@ use crate::args::TestArgs;
 pub(super) const EXTENSION: &str = "test.snap";
 /// The key of the size of the sample. The snapshots of earlier releases lack it.
 const REPLICATIONS: &str = "replications";
-const LEGEND: &str = "# A figure is the median over the replications. Four in five lie within its range.";
+const LEGEND: &str = "# A figure is the median of the replications that have it, and four in five lie within its range.\n\
+    # Amounts cover one run.";
 
 /// The key and the value of a line.
 type Line = (String, String);
@@ -40,6 +41,8 @@ pub(super) struct Differences {
     pub(super) example: Option<usize>,
     /// Whether an earlier release wrote the snapshot.
     pub(super) is_earlier: bool,
+    /// Whether the snapshot describes at most half the replications that the test has now, and so would miss more.
+    pub(super) is_smaller: bool,
 }
 
 impl Differences {
@@ -124,11 +127,15 @@ pub(super) fn differences(test: &Test, now: Option<&Judged>, args: &TestArgs) ->
     let tolerance = args.tolerance.fraction();
     let size = stored.iter().find(|(key, _)| key == REPLICATIONS).and_then(|(_, size)| size.parse().ok());
     let Some(size) = size.filter(|size| *size > 0) else {
-        return Ok(Differences { changes: earlier::compare(stored, now, tolerance), example: None, is_earlier: true });
+        return Ok(Differences {
+            changes: earlier::compare(stored, now, tolerance),
+            is_earlier: true,
+            ..Differences::default()
+        });
     };
 
     stored.retain(|(key, _)| key != REPLICATIONS);
-    Ok(compare((&stored, size), now, tolerance))
+    Ok(Differences { is_smaller: 2 * size <= now.records.len(), ..compare((&stored, size), now, tolerance) })
 }
 
 fn lines(text: &str) -> Vec<Line> {

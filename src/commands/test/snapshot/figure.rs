@@ -1,7 +1,7 @@
 //! Summarises a quantity over the replications, and decides whether another sample differs by more than chance.
 //!
-//! For example, `2.7 % (2.1 to 3.3) in 68 of 200 replications` says that 68 replications had this harm. Among those,
-//! 2.7% is the median, and the range reaches from the 10th to the 90th percentile.
+//! For example, `2.7 % (2.1 to 3.3), max 4.1 in 68 of 200 replications` says that 68 replications had this harm. Among
+//! those, 2.7% is the median, and the range reaches from the 10th to the 90th percentile.
 //!
 //! Chance often gives a quantity two distinct values, as when a fault hits the primary or spares it. A mean then has a
 //! wide interval, which hides a shift of both values. The tests here use ranks, and assume no distribution.
@@ -17,6 +17,8 @@ const QUANTILES: [f64; 3] = [0.1, 0.5, 0.9];
 const SIGNIFICANCE: f64 = 0.0005;
 /// A few ranks are never that unlikely. A value that moves by this many widths of the range has changed too.
 const WIDTHS: f64 = 2.0;
+/// So has one that is this multiple of the stored maximum in every replication.
+const FAR_BEYOND: f64 = 2.0;
 /// The width of a range means little with fewer values than this.
 const VALUES_MIN: usize = 4;
 
@@ -61,6 +63,7 @@ fn ln_choose(size: usize, count: usize) -> f64 {
 pub(super) struct Figure {
     /// The values at the [`QUANTILES`], among the replications that have the quantity.
     points: [f64; 3],
+    max: f64,
     unit: String,
     frequency: Frequency,
 }
@@ -72,6 +75,7 @@ impl Figure {
         let frequency = Frequency { count: values.len(), size: series.values.len() };
         (!values.is_empty()).then(|| Figure {
             points: QUANTILES.map(|quantile| values[rank(quantile, values.len())]),
+            max: values[values.len() - 1],
             unit: series.unit.to_owned(),
             frequency,
         })
@@ -83,14 +87,20 @@ impl Figure {
             Some(rest) => rest.rsplit_once(" in ").and_then(|(text, count)| Some((text, count.parse().ok()?)))?,
             None => (text, size),
         };
+        let (text, max) = match text.rsplit_once(", max ") {
+            Some((text, max)) => (text, Some(max.parse().ok()?)),
+            None => (text, None),
+        };
         let (text, range) = split_range(text).map_or((text, None), |(text, range)| (text, Some(range)));
         let (median, unit) = text.split_once(' ').unwrap_or((text, ""));
         let median: f64 = median.parse().ok()?;
         let (low, high) = range.unwrap_or((median, median));
+        let max = max.unwrap_or(high);
 
-        let is_valid = low <= median && median <= high && (high - low).is_finite() && (1..=size).contains(&count);
+        let is_valid = [low, median, high, max].is_sorted() && (max - low).is_finite() && (1..=size).contains(&count);
         is_valid.then(|| Figure {
             points: [low, median, high],
+            max,
             unit: unit.to_owned(),
             frequency: Frequency { count, size },
         })
@@ -132,7 +142,17 @@ impl Figure {
                 return Some(to);
             }
         }
-        None
+        self.beyond_max(&values, new.frequency.size, tolerance)
+    }
+
+    /// If too many of `size` new replications exceed the stored maximum, returns the median of their `values`.
+    fn beyond_max(&self, values: &[f64], size: usize, tolerance: f64) -> Option<f64> {
+        let beyond = &values[values.partition_point(|value| *value <= self.max + tolerance * self.max.abs())..];
+        let none = Frequency { count: 0, size: self.frequency.size };
+
+        let are_all_far = beyond.len() == size && beyond[0] > FAR_BEYOND * self.max;
+        let has_changed = are_all_far || Frequency { count: beyond.len(), size }.is_significantly_above(none);
+        has_changed.then(|| beyond[beyond.len() / 2])
     }
 
     /// Whether more of the new `values` lie on one side of the point `index` than chance explains.
@@ -169,6 +189,9 @@ impl fmt::Display for Figure {
         }
         if low < high {
             write!(f, " ({low} to {high})")?;
+        }
+        if high < self.max {
+            write!(f, ", max {}", self.max)?;
         }
         if !self.frequency.is_all() {
             write!(f, " in {} of {} replications", self.frequency.count, self.frequency.size)?;
@@ -226,6 +249,22 @@ mod tests {
         let harm = |count: u32| series((0..200).map(|index| if index < count { 5.0 } else { 0.0 }));
         assert!(has_changed(&harm(40), &harm(80)) && has_changed(&harm(80), &harm(40)));
         assert!(!has_changed(&harm(40), &harm(55)));
+    }
+
+    #[test]
+    fn a_jump_in_one_replication_of_ten_is_a_change() {
+        let old = two_levels(0, 1.0);
+        assert!(has_changed(&old, &two_levels(20, 1.0)) && !has_changed(&old, &two_levels(3, 1.0)));
+
+        let figure = Figure::of(&two_levels(3, 1.0)).unwrap();
+        assert_eq!(figure.to_string(), "20.3 ms (20 to 20.6), max 300");
+        assert_eq!(Figure::parse(&figure.to_string(), 200), Some(figure));
+    }
+
+    #[test]
+    fn four_replications_show_a_value_far_beyond_the_stored_ones() {
+        assert!(has_changed(&series([0.0, 31.0, 0.0, 0.0]), &series([323.0, 359.0, 360.0, 374.0])));
+        assert!(has_changed(&series([57.0, 58.0, 59.0, 60.0]), &series([543.0, 600.0, 690.0, 1170.0])));
     }
 
     #[test]
