@@ -1,6 +1,6 @@
 """Names the folder and the cache entries that keep the stored runs of `gameday test` between jobs.
 
-gameday checks each stored run against its scenario, its own version and a checksum, so any entry is safe to restore.
+gameday finds a stored run by a hash of its scenario, and checks its version and checksum, so any entry is safe.
 """
 
 import argparse

@@ -202,7 +202,8 @@ impl Folder {
 
 /// Fails if `place` holds anything other than results of this `kind`, or cannot be used as a results folder.
 pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
-    check_format(place)?;
+    // The runs of tests are a cache, which CI may have filled with any release. Those that cannot be read are repeated.
+    if kind == Kind::Tests { check_summaries(place, &[MANIFEST]) } else { check_format(place) }?;
     replaceable_files(place, kind)?;
     let shown = place.display();
     let Ok(real) = paths::canonical(place) else {
@@ -237,16 +238,23 @@ pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
     if manifest(place).or_else(|| plan(place)).is_none() {
         return Ok(());
     }
-    for name in
-        [MANIFEST, PLAN, "summary.json", "study.json", "search.json", "capacity.json", "review.json", "audit.json"]
-    {
+
+    let names =
+        [MANIFEST, PLAN, "summary.json", "study.json", "search.json", "capacity.json", "review.json", "audit.json"];
+    check_summaries(place, &names)?;
+    crate::study::cell_files(place)?.values().try_for_each(|path| stored_results::check_cell_marker(path))
+}
+
+/// Fails if a newer release wrote one of the JSON files with these `names` at `place`.
+fn check_summaries(place: &Path, names: &[&str]) -> anyhow::Result<()> {
+    for name in names {
         let path = place.join(name);
         // Skip a missing or damaged file here. The code that needs the file reports the error.
         if let Some(file) = fs::read_to_string(&path).ok().and_then(|text| stored_results::parse_json(&text).ok()) {
             stored_results::check_marker(&file, &path)?;
         }
     }
-    crate::study::cell_files(place)?.values().try_for_each(|path| stored_results::check_cell_marker(path))
+    Ok(())
 }
 
 /// The manifest of the results at `place`, if there are any.
