@@ -91,7 +91,14 @@ pub fn sample_object(assessment: &Assessment, explanation: &Results) -> Value {
         "with_incident": explanation.troubled,
         "described": explanation.sample().described + 1,
         "troubles": incident_objects(explanation),
+        "check_causes": check_causes(explanation),
     })
+}
+
+/// The root cause of each failed check that no incident explains, and the effects that lead from it to the check.
+fn check_causes(results: &Results) -> Value {
+    let rows = results.entries(sim_core::root_cause::CHECK_CAUSES, ["check", "why"]).into_iter();
+    rows.map(|[check, why]| json!({ "check": check, "why": serde_json::from_str::<Value>(why).ok() })).collect()
 }
 
 fn incident_objects(results: &Results) -> Value {

@@ -51,8 +51,8 @@ const EXPIRY: &str = r#"Scenario(
 /// Nothing is wrong with this shop, apart from the checks that a test gives it.
 const SHOP: &str = r#"Scenario(
     name: "Shop", duration: "2min",
-    nodes: { "main": (count: 2, cpu: "8", memory: "16GiB", price: 0.5) },
-    components: { "pages": Cache(entries: 100, shared: true), "mails": Queue(to: "mailer") },
+    nodes: { "main": (count: 4, cpu: "16", memory: "16GiB", price: 0.5) },
+    components: { "pages": Cache(entries: 100, shared: true), "mails": Queue(to: "mailer", prefetch: 8) },
     services: {
         "web": (replicas: 4, workers: None, cores: 1, endpoints: {
             "get": [Work("4ms"), Use(of: "pages", steps: [Call(to: "db")]), Use(of: "mails")],
@@ -102,7 +102,7 @@ fn the_expiry_of_a_cache_is_the_trigger_but_a_flush_is_no_expiry() {
     let output = failure(EXPIRY, &["duration=150s"]);
     assert_has(&output, &["Preceded by expiry of the entries of catalogue", "`ttl` is 2min", "from 100% to 0%"]);
 
-    let flush = r#"faults=[(what: Flush, target: (component: "catalogue"), when: At("30s"))]"#;
+    let flush = r#"faults=[(what: Flush("catalogue"), when: At("30s"))]"#;
     let output = failure(EXPIRY, &["duration=60s", flush]);
     assert!(output.contains("Root cause catalogue is cold") && !output.contains("`ttl`"), "{output}");
 }
@@ -110,10 +110,10 @@ fn the_expiry_of_a_cache_is_the_trigger_but_a_flush_is_no_expiry() {
 #[test]
 fn a_short_pause_explains_a_violated_steady_state() {
     let pauses =
-        r#"faults=[(name: "gc", what: Pause, target: (service: "web"), when: Every(interval: "50s"), lasts: "300ms")]"#;
-    let steady = r#"steady_state={"fast": (workload: "users", good: "99%", within: "100ms", window: "10s")}"#;
+        r#"faults=[(name: "gc", what: Pause, target: (service: "web"), when: Every(interval: "50s"), lasts: "90ms")]"#;
+    let steady = r#"steady_state={"fast": (workload: "users", good: "99.9%", within: "100ms", window: "10s")}"#;
 
-    let output = failure(SHOP, &[pauses, steady]);
+    let output = failure(SHOP, &[pauses, steady, "sample_every=10s"]);
     assert!(!output.contains("INCIDENT"), "{output}");
     assert_has(&output, &["why the steady state fast failed", "replicas of web are paused", "during the fault gc"]);
 }
@@ -125,9 +125,32 @@ fn each_kind_of_failed_check_gets_a_cause() {
         (r#"metric: "db.cpu", below: "10%""#, "a request takes 40.0 ms"),
         (r#"metric: "pages.hit_ratio", above: "90%""#, "pages is too small for its keys"),
         (r#"metric: "mails.delay.p99", below: "10ms""#, "mailer has 1 replica for a load of "),
-        (r#"metric: "cost", below: 0.001"#, "web has 4 of them"),
+        (r#"metric: "cost", below: 0.001"#, "the node pool main has 4 nodes"),
     ] {
         let output = failure(SHOP, &[&format!("expect=[({check})]")]);
         assert_has(&output, &["CAUSE why ", cause, "the run had no fault, action or release", "gameday advise"]);
     }
+}
+
+#[test]
+fn a_steady_state_of_ready_replicas_gets_their_number() {
+    let deletion = r#"faults=[(what: DeletePods, target: (service: "mailer"), when: At("1min"))]"#;
+    let steady = r#"steady_state={"enough": (service: "mailer", ready: 1)}"#;
+    let starts = r#"services.mailer.pod=(startup: "3s")"#;
+
+    let output = failure(
+        SHOP,
+        &[deletion, steady, starts, "services.mailer.probes=(readiness: (period: \"1s\"))", "sample_every=1s"],
+    );
+    assert_has(&output, &["mailer has between 0 and 1 ready replicas", "the run had the fault DeletePods"]);
+}
+
+#[test]
+fn a_short_incident_at_the_end_does_not_hide_the_one_that_failed_the_check() {
+    let scenario = r#"Scenario(name: "CRM", duration: "4min",
+        services: { "app": (replicas: 2, workers: 3, endpoints: { "list": [Work("10ms")], "export": [Work("4s")] }) },
+        workloads: { "staff": (to: "app/list", rate: "70/s"), "exports": (to: "app/export", rate: "0.7/s") },
+        expect: [(slo: "staff", good: "99%", within: "200ms")])"#;
+    let output = failure(scenario, &[]);
+    assert!(output.contains("export") && !output.contains("to the end of the run"), "{output}");
 }

@@ -17,6 +17,8 @@ use crate::assessment::Assessment;
 
 /// The most checks that get a cause of their own.
 const EXPLAINED_MAX: usize = 3;
+/// The start of the names of the metrics that count a service's ready replicas.
+pub(super) const READY_REPLICAS: &str = "replicas.ready";
 
 /// The metric that a check limits.
 pub(super) struct Checked {
@@ -81,12 +83,21 @@ pub(crate) fn put_first(scenario: &Scenario, assessment: &Assessment, incidents:
     let failed = scenario.expect.iter().enumerate().filter(|(index, _)| {
         assessment.expectation(*index).is_some_and(|assessed| assessed.check.verdict == Verdict::Fail)
     });
+    let of_requests = incidents.iter().filter(|incident| incident.harm() == Harm::Requests);
+    let largest = of_requests.map(DegradedPeriod::size).max().unwrap_or(0);
+
     incidents.order_by_key(|incident| {
         let fails_check = failed.clone().any(|(_, expect)| can_fail(scenario, incident, expect));
         let fails_condition = failed_conditions(assessment, ConditionKind::Unrecovered)
             .filter(|_| assessment.has_criteria())
             .any(|condition| condition.harm == Some(incident.harm()) && condition.subject == incident.subject);
-        (!fails_check, !fails_check && !fails_condition)
+        // An incident that merely began shortly before the end of the run is not the one that failed the check.
+        let is_cut_short = fails_check
+            && !fails_condition
+            && incident.harm() == Harm::Requests
+            && incident.to_s.is_none()
+            && incident.size() < largest;
+        (!fails_check, !fails_check && !fails_condition, is_cut_short)
     });
 }
 
@@ -118,9 +129,14 @@ pub(crate) fn unexplained(
             failed.push((assessed.name.clone(), checked));
         }
     }
-    for condition in failed_conditions(assessment, ConditionKind::SteadyState).filter(|_| incidents.is_empty()) {
+    let harms_requests = incidents.iter().any(|incident| incident.harm() == Harm::Requests);
+    for condition in failed_conditions(assessment, ConditionKind::SteadyState).filter(|_| !harms_requests) {
         let Some(steady) = scenario.steady_state.get(&condition.subject) else { continue };
-        let checked = Checked::of_workload(steady.workload.as_deref().unwrap_or_default(), steady.within.is_some());
+        let mut checked = Checked::of_workload(steady.workload.as_deref().unwrap_or_default(), steady.within.is_some());
+        if let Some(service) = &steady.service {
+            checked = Checked { kind: "service".to_owned(), subject: service.clone(), counted: None, ..checked };
+            checked.name = READY_REPLICAS.to_owned();
+        }
         failed.push((format!("the steady state {}", condition.subject), checked));
     }
 

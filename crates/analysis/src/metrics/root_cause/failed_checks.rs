@@ -21,7 +21,7 @@ use sim_core::root_cause::{Cause, Evidence, Why};
 use super::{Analysis, CERTAIN, MENTIONED, call_graph, links, name, ranked};
 use crate::metrics::Replication;
 use crate::metrics::decisions::elections;
-use crate::metrics::failed_checks::{Checked, Counted};
+use crate::metrics::failed_checks::{Checked, Counted, READY_REPLICAS};
 
 /// The most services or faults that one explanation lists.
 const LISTED_MAX: usize = 3;
@@ -49,9 +49,12 @@ pub(in crate::metrics) fn explain_check(
 
     let mut chain = match (subject, checked.kind.as_str()) {
         (Some(subject), _) if checked.name.starts_with("latency") => analysis.slowest_service(subject),
+        (Some(Subject::Service(index)), _) if checked.name.starts_with(READY_REPLICAS) => {
+            analysis.ready_replicas(ServiceId(index as u16))
+        }
         (Some(Subject::Service(index)), _) => analysis.load_of(ServiceId(index as u16)),
         (_, "component") => analysis.explain_reading(layout.component(&checked.subject)),
-        (_, "cluster") => analysis.largest_services(),
+        (_, "cluster") => analysis.size_of_cluster(),
         _ => Vec::new(),
     };
     if chain.is_empty() && !has_incident {
@@ -216,16 +219,43 @@ impl Analysis<'_> {
         self.low_hit_ratio(id).into_iter().collect()
     }
 
-    fn largest_services(&self) -> Vec<Cause> {
+    /// The fewest and the most ready replicas of a service, and why its pods terminated.
+    fn ready_replicas(&self, id: ServiceId) -> Vec<Cause> {
+        let at = Part::Service(id);
+        let counts: Vec<f64> =
+            self.during.clone().map(|step| self.desired_and_ready(id, &(step..step + 1)).1).collect();
+        let fewest = counts.iter().copied().fold(f64::INFINITY, f64::min);
+        let most = counts.iter().copied().fold(0.0, f64::max);
+
+        let claim = format!("{} has between {fewest:.0} and {most:.0} ready replicas", name(self.layout, at));
+        vec![self.finding("measurement", at, claim, self.termination_evidence(id, &self.during).into_iter().collect())]
+    }
+
+    /// The node pool that costs the most, and the services with the most replicas.
+    fn size_of_cluster(&self) -> Vec<Cause> {
         let services = (0..self.layout.scenario.services.len()).map(|index| ServiceId(index as u16));
         let replicas = ranked(services.map(|id| (id, self.gauge(id, Gauge::Running, &self.during))));
         let all: f64 = replicas.iter().map(|(_, count)| count).sum();
-
+        let mut claim = format!("the cluster runs {all:.0} replicas on average");
         let mut evidence = Vec::new();
-        for (id, count) in replicas.into_iter().take(LISTED_MAX - 1) {
+        for (id, count) in replicas.into_iter().take(1) {
             evidence.push(Evidence::Seen(format!("{} has {count:.0} of them", name(self.layout, Part::Service(id)))));
         }
-        vec![placeless(format!("the cluster runs {all:.0} replicas on average"), evidence)]
+
+        let mut pools = Vec::new();
+        for ((name, pool), samples) in self.layout.scenario.nodes.iter().zip(&self.measure.cluster.pools) {
+            let nodes = samples.iter().map(|(_, nodes, _)| f64::from(*nodes)).sum::<f64>() / samples.len() as f64;
+            pools.push((name, nodes, nodes * pool.price));
+        }
+        let total: f64 = pools.iter().map(|(.., cost)| cost).sum();
+        if let Some((pool, nodes, cost)) = pools.into_iter().max_by(|a, b| a.2.total_cmp(&b.2)).filter(|_| total > 0.0)
+        {
+            let share =
+                Evidence::Share { share: cost / total, of: "of the nodes' list price is for that pool".to_owned() };
+            evidence.splice(0..0, [share, Evidence::Seen(claim)]);
+            claim = format!("the node pool {pool} has {nodes:.0} nodes on average");
+        }
+        vec![placeless(claim, evidence)]
     }
 
     /// Lists the faults, actions and releases of the replication.
