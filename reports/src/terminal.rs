@@ -346,7 +346,7 @@ mod tests {
     #[test]
     fn incident_section_labels_the_root_cause_and_its_effects() {
         let text = summary(&run_fixtures::explained(), 100, false);
-        insta::assert_snapshot!(text[..text.find("\nWORKLOAD").unwrap_or(0)].trim(), @"
+        insta::assert_snapshot!(text[..text.find("\nWORKLOAD").unwrap_or(0)].trim(), @r"
         Black Friday <rehearsal>: DEGRADED (1 incident and data loss; no checks)
         30 min simulated, seed 42, 1 replication
 
@@ -356,9 +356,11 @@ mod tests {
         INCIDENT  0:10:00 to 0:15:00 (5 min), recovered
           Impact              30% error rate in workload crowd
           Preceded by         the fault Crash stock
-          Root cause          replicas of stock are slow: service time rose from 5.10 ms to 19.0 ms
-          Effect              stock is saturated from 0:10:01: load 2,460 req/s, capacity 1,600 req/s; load
-                              amplified 3.0x by retries from shop
+          Root cause          replicas of stock are slow
+                              - service time rose from 5.10 ms to 19.0 ms
+          Effect              stock is saturated from 0:10:01
+                              - load 2,460 req/s, capacity 1,600 req/s
+                              - load amplified 3.0x by retries from shop
           Metastable failure  from 0:11:00 demand is only 702 req/s, but retries sustain the overload
           Alerts              HighErrorRate fired after 1 min 45 s; on-call was notified after 2 min 15 s
 

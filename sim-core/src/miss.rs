@@ -45,11 +45,11 @@ impl Miss {
     #[doc(hidden)]
     pub const fn remedy(self) -> &'static str {
         match self {
-            Miss::NeverFired => "change its `when`, or lengthen the run",
+            Miss::NeverFired => "change its `when`, or raise `duration`",
             Miss::NoTarget => "change its `target`",
             Miss::WarmUp => "move it after the warm-up",
             Miss::Unused => "send traffic to its target",
-            Miss::NotApplied => "lengthen the run",
+            Miss::NotApplied => "raise `duration`",
         }
     }
 

@@ -125,13 +125,15 @@ fn a_fix_for_random_crashes_retries_every_call_with_a_warning_and_passes_the_tes
     let link = |from: usize| {
         let call =
             if from < 5 { format!(r#"Call(to: "s{}", policies: [Timeout("1s")])"#, from + 1) } else { String::new() };
-        format!(r#""s{from}": (replicas: 3, workers: None, endpoints: {{ "get": [Work("1ms"), {call}] }}),"#)
+        format!(
+            r#""s{from}": (replicas: 3, workers: None, pod: (startup: "20s"), endpoints: {{ "get": [Work("1ms"), {call}] }}),"#
+        )
     };
     let services: String = (0..6).map(link).collect();
     let scenario = format!(
         r#"Scenario(name: "Chain", duration: "2min", services: {{ {services} }},
             workloads: {{ "users": (to: "s0", rate: "10/s") }},
-            faults: [(what: Crash, target: (count: 1), when: At("30s"), lasts: "60s")],
+            faults: [(what: Crash, target: (count: 1), when: At("30s"))],
             expect: [(slo: "users", good: "99.9%", within: "1s")])"#
     );
     let scratch = Scratch::new("advise-crashes", "chain.ron", &scenario);

@@ -51,15 +51,16 @@ fn hundreds_of_rules_are_summarised_in_the_terminal_and_listed_in_the_result_fil
     scratch.write("rules.yaml", &file(&own.into_iter().chain(many.iter().map(String::as_str)).collect::<Vec<_>>()));
     let output = scratch.expect(0, "run outage.ron --rules rules.yaml --out out");
     let section = output.split("\n\n").find(|section| section.starts_with("MONITORING")).unwrap();
-    insta::assert_snapshot!(section, @"
+    insta::assert_snapshot!(section, @r"
     MONITORING
       304 alerting rules: 1 fired, 1 fired without the fault, 1 silent, 300 not evaluable, 1 not
         applicable (see alert_rules.csv).
       Alerts that fired: Errors.
       Fired without the fault too (not a detection): Watchdog.
-      Silent: Down.
-      Not evaluable: Other0 and Other1 (metric metric_0 is not simulated); Other2 and Other3 (metric
-        metric_1 is not simulated); Other4 and Other5 (metric metric_2 is not simulated); and 294 more.
+      Alerts that did not fire: Down.
+      Alerts that could not be evaluated: Other0 and Other1 (metric metric_0 is not simulated); Other2
+        and Other3 (metric metric_1 is not simulated); Other4 and Other5 (metric metric_2 is not
+        simulated); and 294 more.
       Not applicable (absence of something that is not simulated): Gone.
     ");
 

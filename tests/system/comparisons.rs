@@ -131,8 +131,8 @@ fn each_experiment_of_a_sweep_needs_a_strategy_that_passes() {
 #[test]
 fn a_configuration_that_does_not_pass_has_a_reason_and_amounts_have_a_period() {
     let scratch = Scratch::new("comparison-reasons", "web.ron", WEB);
-    let sweep = "sweep web.ron --reps 2 --param services.web.replicas=2,8,12 --subject-to replicas.mean<10";
-    let parts = ["users SLO: ", "it misses the constraint replicas.mean", "cover one run of 6"];
+    let sweep = "sweep web.ron --reps 2 --param services.web.replicas=2,8,12 --subject-to web.replicas.mean<10";
+    let parts = ["users SLO: ", "it misses the constraint web.replicas.mean", "cover one run of 6"];
 
     assert_has(&scratch.expect(0, sweep), &parts);
     assert_has(&scratch.read("results/web-sweep/report.html"), &parts);

@@ -215,7 +215,7 @@ fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
 /// Formats the Pareto frontier: the configurations that no other configuration beats in all the frontier's metrics at
 /// once.
 fn frontier(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
-    if results.frontier.is_empty() || results.points.len() < 3 {
+    if results.frontier.is_empty() || results.frontier.len() == results.points.len() || results.points.len() < 3 {
         return Vec::new();
     }
     let shown = &results.frontier[..results.frontier.len().min(ROWS_MAX)];
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn winners_come_first_with_confidence_intervals() {
-        insta::assert_snapshot!(study(&balancers(), 100, false), @"
+        insta::assert_snapshot!(study(&balancers(), 100, false), @r"
         Two balancers
         Does it matter?
 
@@ -251,9 +251,10 @@ mod tests {
         rate=100/s Random             51.0 ± 1.0 ms
         rate=180/s LeastConnections   90.0 ± 1.8 ms
         rate=180/s Random            150.0 ± 3.0 ms
+        latency.p99 is the p99 latency.
 
-        Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). Paired runs on identical
-        traffic (12x variance reduction). ± is the half-width of the 95% confidence interval.
+        Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). All get the same
+        traffic. ± is the half-width of the 95% confidence interval.
         ");
     }
 
@@ -277,7 +278,7 @@ mod tests {
     #[test]
     fn confidence_interval_that_includes_a_constraint_limit_is_flagged() {
         let text = study_with_constraints(&tied(), &[Constraint::new("good_share > 99%", 1, 99.0)], 100, false);
-        insta::assert_snapshot!(text, @"
+        insta::assert_snapshot!(text, @r"
         Two balancers
         Does it matter?
 
@@ -290,6 +291,7 @@ mod tests {
         web=3 orders=8  –            0.367 h    99.35 ± 0.38%
         web=4 orders=8  –            0.400 h  99.800 ± 0.050%
         web=3 orders=7  excluded     0.333 h    98.10 ± 0.50%
+        good_share is the good request rate.
 
         Seed 1, 4 configurations, 8 replications in total, warm-up 10 s (detected). ± is the half-width of
         the 95% confidence interval.
@@ -298,7 +300,7 @@ mod tests {
 
     #[test]
     fn comparison_shows_the_error_rate_change_if_too_many_requests_failed_to_measure_latency() {
-        insta::assert_snapshot!(study(&failing(), 100, false), @"
+        insta::assert_snapshot!(study(&failing(), 100, false), @r"
         Two balancers
         Does it matter?
 
@@ -308,6 +310,7 @@ mod tests {
         configuration       latency_all.p99       ok_share
         base                 5.22 ± 0.14 ms           100%
         pr             n/a (over 1% failed)  98.30 ± 0.10%
+        latency_all.p99 is the p99 latency including failures; ok_share is the success rate.
 
         Compared with base
         configuration  metric                     difference  relative  95% interval  p (Holm)  verdict

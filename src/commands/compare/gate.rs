@@ -225,7 +225,12 @@ impl Gate {
         };
         let no_harm = self.has_harm && self.harm.is_empty();
         let harm = if no_harm { "Harm: no incidents.\n".to_owned() } else { section("Harm", &self.harm) };
-        let [checks, conditions] = [section("Checks", &self.checks), section("Conditions", &self.conditions)];
+        let checks = section("Checks", &self.checks);
+        // A choice among several variants has already given each its verdict and its reason.
+        let is_in_headline =
+            matches!(&self.conditions[..], [only] if self.headline().is_some_and(|text| text.contains(&only.text)));
+        let conditions =
+            if is_choice || is_in_headline { String::new() } else { section("Conditions", &self.conditions) };
         let claim = self.claim().map(|claim| paragraph("", &format!("{claim}."), width)).unwrap_or_default();
         let parts = [opening, study.to_owned(), checks, harm + &claim, conditions];
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")

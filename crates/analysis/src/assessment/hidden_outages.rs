@@ -39,7 +39,7 @@ const AWAY_MAX: f64 = 0.1;
 /// From the first fraction of invalid requests, a check must accept them. From the second, they are an outage.
 const INVALID: (f64, f64) = (0.01, 0.25);
 const STATE_INVALID: &str = "say how many may be, with a check on `invalid`";
-pub(super) const LONGER_RUN: &str = "lengthen the run";
+pub(super) const LONGER_RUN: &str = "raise `duration`";
 const STATE_FAILURES: &str = "say how many may fail, with an SLO";
 const STATE_LATENCY: &str = "say how long they may take, with an SLO that has `within`";
 

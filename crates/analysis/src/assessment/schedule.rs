@@ -29,7 +29,7 @@ const ADVISED_MAX: f64 = 10_000.0;
 /// known. It names a number, because a small one would not enlarge the sample.
 pub(super) fn more_replications(done: usize, factor: Option<f64>) -> String {
     match (done as f64 * factor.unwrap_or(4.0).max(2.0)).ceil().max(FIRST_CHECKPOINT.into()) {
-        wanted @ ..=ADVISED_MAX => format!("try `--set replications={wanted}`"),
+        wanted @ ..=ADVISED_MAX => format!("try `replications: {wanted}` in the scenario"),
         _ => "raise `duration`, or move the limit away from the measured value".to_owned(),
     }
 }
