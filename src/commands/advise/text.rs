@@ -105,7 +105,7 @@ pub(super) fn diagnosis(recommendation: &Recommendation) -> Vec<String> {
 pub(super) fn no_incident(recommendation: &Recommendation) -> &'static str {
     match recommendation.advice.standing {
         Standing::Well => "The baseline has no incident, failed check or bad request, so there is nothing to fix.",
-        _ => "The baseline has no incident, so there is no root cause.",
+        _ => "The baseline has no incident.",
     }
 }
 

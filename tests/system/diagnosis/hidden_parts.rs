@@ -133,7 +133,7 @@ fn each_kind_of_failed_check_gets_a_cause() {
 }
 
 #[test]
-fn a_steady_state_of_ready_replicas_gets_their_number() {
+fn a_steady_state_of_ready_replicas_names_the_pods_that_terminated() {
     let deletion = r#"faults=[(what: DeletePods, target: (service: "mailer"), when: At("1min"))]"#;
     let steady = r#"steady_state={"enough": (service: "mailer", ready: 1)}"#;
     let starts = r#"services.mailer.pod=(startup: "3s")"#;
@@ -142,7 +142,7 @@ fn a_steady_state_of_ready_replicas_gets_their_number() {
         SHOP,
         &[deletion, steady, starts, "services.mailer.probes=(readiness: (period: \"1s\"))", "sample_every=1s"],
     );
-    assert_has(&output, &["mailer has between 0 and 1 ready replicas", "the run had the fault DeletePods"]);
+    assert_has(&output, &["pods of mailer terminated, which left too few ready", "the run had the fault DeletePods"]);
 }
 
 #[test]
@@ -153,4 +153,11 @@ fn a_short_incident_at_the_end_does_not_hide_the_one_that_failed_the_check() {
         expect: [(slo: "staff", good: "99%", within: "200ms")])"#;
     let output = failure(scenario, &[]);
     assert!(output.contains("export") && !output.contains("to the end of the run"), "{output}");
+}
+
+#[test]
+fn a_short_ttl_explains_a_low_hit_ratio() {
+    let check = r#"expect=[(metric: "pages.hit_ratio", above: "90%")]"#;
+    let output = failure(SHOP, &[check, "components.pages.entries=5000", "components.pages.ttl=2s"]);
+    assert_has(&output, &["the entries of pages expire before they are used again", "`ttl` is 2s"]);
 }

@@ -17,8 +17,10 @@ const QUANTILES: [f64; 3] = [0.1, 0.5, 0.9];
 const SIGNIFICANCE: f64 = 0.0005;
 /// A few ranks are never that unlikely. A value that moves by this many widths of the range has changed too.
 const WIDTHS: f64 = 2.0;
-/// So has one that is this multiple of the stored maximum in every replication.
+/// A value has jumped if it is this multiple of the stored maximum.
 const FAR_BEYOND: f64 = 2.0;
+/// Few figures can jump by chance at all, so a jump needs less evidence.
+const SIGNIFICANCE_OF_JUMP: f64 = 0.01;
 /// The width of a range means little with fewer values than this.
 const VALUES_MIN: usize = 4;
 
@@ -38,12 +40,16 @@ impl Frequency {
         self.count as f64 / self.size as f64
     }
 
-    /// Whether this is higher than `other` by more than chance, by Fisher's exact test.
     fn is_significantly_above(self, other: Frequency) -> bool {
+        self.chance_above(other) < SIGNIFICANCE
+    }
+
+    /// The probability that chance alone makes this so much higher than `other`, by Fisher's exact test.
+    fn chance_above(self, other: Frequency) -> f64 {
         let total = self.count + other.count;
         let all = ln_choose(self.size + other.size, total);
         let probability = |count| libm::exp(ln_choose(self.size, count) + ln_choose(other.size, total - count) - all);
-        (self.count..=total.min(self.size)).map(probability).sum::<f64>() < SIGNIFICANCE
+        (self.count..=total.min(self.size)).map(probability).sum()
     }
 
     /// Whether this is higher than `other` by more than chance. All against none counts in a sample of any size.
@@ -150,8 +156,9 @@ impl Figure {
         let beyond = &values[values.partition_point(|value| *value <= self.max + tolerance * self.max.abs())..];
         let none = Frequency { count: 0, size: self.frequency.size };
 
-        let are_all_far = beyond.len() == size && beyond[0] > FAR_BEYOND * self.max;
-        let has_changed = are_all_far || Frequency { count: beyond.len(), size }.is_significantly_above(none);
+        let far = Frequency { count: beyond.iter().filter(|value| **value > FAR_BEYOND * self.max).count(), size };
+        let has_jumped = far.is_all() || far.chance_above(none) < SIGNIFICANCE_OF_JUMP;
+        let has_changed = has_jumped || Frequency { count: beyond.len(), size }.is_significantly_above(none);
         has_changed.then(|| beyond[beyond.len() / 2])
     }
 
@@ -252,9 +259,9 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_in_one_replication_of_ten_is_a_change() {
+    fn a_jump_in_seven_replications_is_a_change() {
         let old = two_levels(0, 1.0);
-        assert!(has_changed(&old, &two_levels(20, 1.0)) && !has_changed(&old, &two_levels(3, 1.0)));
+        assert!(has_changed(&old, &two_levels(7, 1.0)) && !has_changed(&old, &two_levels(3, 1.0)));
 
         let figure = Figure::of(&two_levels(3, 1.0)).unwrap();
         assert_eq!(figure.to_string(), "20.3 ms (20 to 20.6), max 300");

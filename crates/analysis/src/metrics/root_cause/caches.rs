@@ -62,6 +62,18 @@ impl Analysis<'_> {
         is_new
     }
 
+    /// The `ttl` of a cache, if lookups found expired entries for much of the period.
+    fn steady_expiry(&self, id: ComponentId) -> Option<Evidence> {
+        let Component::Cache(cache) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
+        let times = self.measure.cluster.mechanisms.get(&Mechanism::ExpiredEntry(id))?;
+        let within = self.time(self.during.start)..=self.time(self.during.end);
+
+        // A mechanism is recorded at most once per second.
+        let seconds = times.iter().filter(|time| within.contains(&time.as_secs_f64())).count() as f64;
+        let ttl = cache.ttl.filter(|_| 2.0 * seconds >= self.seconds(&self.during))?;
+        Some(Evidence::Seen(format!("`ttl` is {ttl}")))
+    }
+
     /// Returns a cause if entries of the cache expired as the problem began, and did so only rarely before.
     fn expiry(&self, id: ComponentId) -> Option<Cause> {
         let Component::Cache(cache) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
@@ -108,9 +120,13 @@ impl Analysis<'_> {
 
         let mut evidence = vec![Evidence::Share { share: hits / 100.0, of: "of lookups hit".to_owned() }];
         evidence.extend(is_full.then(|| Evidence::Seen(format!("it evicts {evicted:.0} entries per second"))));
-        let (kind, claim) = match is_full {
-            true => ("small cache", format!("{cache} is too small for its keys")),
-            false => ("cache misses", format!("{cache} has a low hit ratio")),
+        let (kind, claim) = if is_full {
+            ("small cache", format!("{cache} is too small for its keys"))
+        } else if let Some(expired) = self.steady_expiry(id) {
+            evidence.push(expired);
+            ("cache misses", format!("the entries of {cache} expire before they are used again"))
+        } else {
+            ("cache misses", format!("{cache} has a low hit ratio"))
         };
         Some(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) })
     }

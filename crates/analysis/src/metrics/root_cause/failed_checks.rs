@@ -227,8 +227,15 @@ impl Analysis<'_> {
         let fewest = counts.iter().copied().fold(f64::INFINITY, f64::min);
         let most = counts.iter().copied().fold(0.0, f64::max);
 
-        let claim = format!("{} has between {fewest:.0} and {most:.0} ready replicas", name(self.layout, at));
-        vec![self.finding("measurement", at, claim, self.termination_evidence(id, &self.during).into_iter().collect())]
+        // A pod that is back within one sampling interval does not show in the counts.
+        let service = name(self.layout, at);
+        let (claim, evidence) = match self.termination_evidence(id, &self.during) {
+            Some(terminations) => {
+                (format!("pods of {service} terminated, which left too few ready"), vec![terminations])
+            }
+            None => (format!("{service} has between {fewest:.0} and {most:.0} ready replicas"), Vec::new()),
+        };
+        vec![self.finding("measurement", at, claim, evidence)]
     }
 
     /// The node pool that costs the most, and the services with the most replicas.
