@@ -18,6 +18,10 @@ pub use crate::chaos::trigger::{MetricLimit, Trigger};
 pub use crate::cluster::system_status::SystemStatus;
 pub use crate::component::kinds::Component;
 pub use crate::component::pool::client_side::Pool;
+pub use crate::component::properties::{
+    CachedEntries, ComponentLimit, HolderLimit, HostedData, Inference, KeptConnections, MessageBroker, Primary,
+    Properties as ComponentProperties, Relief,
+};
 pub use crate::component::raft_key_value_store::Store;
 pub use crate::requests::workload::funnel::{Funnel, FunnelStep};
 pub use crate::service::discipline::Discipline;

@@ -20,6 +20,7 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check, metric};
 
+use super::properties::Properties;
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Reading, Settings, SideEffect, Use,
 };
@@ -79,6 +80,10 @@ impl Settings for Ledger {
 
     fn has_contents(&self) -> bool {
         true
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { deduplicates: Some(self.once), rejects_after: None, ..Properties::default() }
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {

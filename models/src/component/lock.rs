@@ -19,6 +19,7 @@ use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 
+use super::properties::{HolderLimit, Properties, Relief};
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Location, ProcessEvent, Reading, Settings, Use,
 };
@@ -106,6 +107,16 @@ impl Settings for Lock {
     fn client_timeout(&self) -> Option<SimDuration> {
         // Do not use a zero timeout as the network timeout: it only means "do not queue for the lock".
         self.timeout.filter(|timeout| *timeout > SimDuration::ZERO)
+    }
+
+    fn properties(&self) -> Properties {
+        let timeout = self.timeout.map(|timeout| Relief::Lengthen(timeout).of("timeout", "timeout"));
+        Properties {
+            holders: Some(HolderLimit::new("holders", self.holders, self.shared)),
+            rejects_after: self.timeout,
+            limits: timeout.into_iter().collect(),
+            ..Properties::default()
+        }
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {

@@ -28,6 +28,7 @@ pub(crate) mod kinds;
 mod lock;
 pub mod model_server;
 pub mod pool;
+pub(crate) mod properties;
 pub mod queue;
 pub(crate) mod raft_key_value_store;
 mod remote_placement;
@@ -61,6 +62,7 @@ pub use simulation_interface::Env;
 pub(crate) use simulation_interface::Transits;
 pub use stream::Stream;
 
+use self::properties::Properties;
 use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
 #[allow(clippy::disallowed_types, reason = "the released path")]
 pub use crate::released::component::Component;
@@ -187,6 +189,12 @@ pub trait Settings {
     /// The default is `None`: until TCP gives up, after about 15 minutes.
     fn client_timeout(&self) -> Option<SimDuration> {
         None
+    }
+
+    /// Describes the component to validation, analysis and the other commands.
+    #[doc(hidden)]
+    fn properties(&self) -> Properties {
+        Properties::default()
     }
 
     /// Builds the running component from validated settings.

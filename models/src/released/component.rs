@@ -63,6 +63,7 @@ impl Settings for Pool {
         fn levers(&self) -> Vec<CandidateChange>;
         fn uses(&self) -> &'static [Use];
         fn readings(&self) -> &'static [Reading];
+        fn properties(&self) -> spec::ComponentProperties;
         fn build(&self, context: BuildContext) -> Box<dyn ComponentModel>;
     }
 
@@ -102,6 +103,7 @@ impl Settings for Store {
         fn uses(&self) -> &'static [Use];
         fn readings(&self) -> &'static [Reading];
         fn harms(&self) -> Vec<HarmSignal>;
+        fn properties(&self) -> spec::ComponentProperties;
         fn build(&self, context: BuildContext) -> Box<dyn ComponentModel>;
     }
 

@@ -37,6 +37,7 @@ use sim_core::{
 };
 pub use state_machine::{Coalesce, Found, Store, WokenWaiter};
 
+use super::properties::{CachedEntries, Properties};
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Location, ProcessEvent, Reading,
     Settings, Use,
@@ -352,6 +353,19 @@ impl Settings for Cache {
 
     fn client_timeout(&self) -> Option<SimDuration> {
         Some(self.timeout.unwrap_or(TIMEOUT))
+    }
+
+    fn properties(&self) -> Properties {
+        let cache = CachedEntries {
+            capacity: self.entries,
+            ttl: self.ttl,
+            stale_for: self.stale_if_error.max(self.stale_while_revalidate),
+            filled: (self.preloaded, "preloaded").max((self.warm, "warm")),
+            coalesces: self.coalesce.is_some(),
+            is_shared: self.shared,
+            is_required: self.required,
+        };
+        Properties { cache: Some(cache), rejects_after: None, ..Properties::default() }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

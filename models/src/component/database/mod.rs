@@ -20,6 +20,7 @@ mod members;
 pub mod merge;
 pub mod migrations;
 mod persistence;
+mod properties;
 pub mod replication;
 mod restore;
 pub mod rows;
@@ -267,6 +268,10 @@ impl Settings for Database {
             shards_min: self.replication.shards_min(),
             elected_by: self.replication.elected_by(),
         })
+    }
+
+    fn properties(&self) -> super::Properties {
+        properties::of(self)
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

@@ -20,6 +20,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 use super::gpu_step_time::{Speed, check_table, look_up};
 use super::gpus::{OWN_GPUS, check_guest};
 use super::runtime::{InferenceServer, ServerOutput, Servers};
+use crate::component::properties::{Inference, Properties};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A model that serves requests in batches, modelled on Triton's dynamic batcher.
@@ -149,6 +150,10 @@ impl Settings for Batcher {
         let sizes = self.time.iter().map(|(size, _)| (*size).min(largest)).chain([largest]);
         let most = sizes.map(rate).fold(0.0, f64::max);
         Some((most * self.instances as f64, self.time[0].1.as_secs_f64()))
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { inference: Some(Inference { shared_prefix: 0, batches_calls: true }), ..Properties::default() }
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {

@@ -12,6 +12,7 @@ use super::gpus::{check_guest, load_time};
 use super::llm_engine_loop::{Engine, EngineEvent};
 use super::runtime::{InferenceServer, ServerOutput, Servers};
 use super::scheduler::{Limits, Policy, Request, Step};
+use crate::component::properties::{Inference, Properties};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 
 /// A large language model (LLM) served on the GPUs of each replica, modelled on vLLM.
@@ -276,6 +277,11 @@ impl Settings for Llm {
         let reading = read * step_seconds(tokens, 0, 0) / f64::from(tokens);
         let writing = output * step_seconds(0, running, context) / f64::from(running);
         Some((1.0 / (reading + writing), reading + output * step_seconds(0, 1, each as u64)))
+    }
+
+    fn properties(&self) -> Properties {
+        let inference = Inference { shared_prefix: self.prefix, batches_calls: false };
+        Properties { inference: Some(inference), ..Properties::default() }
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {

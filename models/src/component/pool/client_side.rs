@@ -11,7 +11,11 @@ use super::{
     HOUSEKEEPING, HikariCp, READINGS, TIMEOUT_MIN, check_max, four, half_a_minute, half_an_hour, other_sizes, ten,
     ten_minutes,
 };
+use crate::component::properties::{HolderLimit, KeptConnections, Properties, Relief};
 use crate::component::{BuildContext, ComponentModel, Reading, Settings, Use};
+
+/// HikariCP's shortest `maxLifetime`.
+const LIFETIME_MIN: SimDuration = SimDuration::from_secs(30);
 
 /// A client-side connection pool, modelled on HikariCP. By default, each replica has its own.
 ///
@@ -81,7 +85,7 @@ impl Settings for Pool {
         check_max(self.max)?;
         refuse!(min > self.max, "min", "must not exceed `max` ({}), got {min}", self.max);
         refuse!(self.timeout < TIMEOUT_MIN, "timeout", "must be at least {TIMEOUT_MIN}, HikariCP's minimum");
-        refuse!(self.lifetime < SimDuration::from_secs(30), "lifetime", "must be at least 30s, HikariCP's minimum");
+        refuse!(self.lifetime < LIFETIME_MIN, "lifetime", "must be at least 30s, HikariCP's minimum");
         if let Some(idle_timeout) = self.idle_timeout {
             refuse!(
                 idle_timeout < SimDuration::from_secs(10),
@@ -117,6 +121,24 @@ impl Settings for Pool {
 
     fn readings(&self) -> &'static [Reading] {
         READINGS
+    }
+
+    fn properties(&self) -> Properties {
+        let connections = KeptConnections {
+            lifetime: self.lifetime,
+            lifetime_min: LIFETIME_MIN,
+            idle_timeout: (self.least() == 0).then(|| self.effective_idle_timeout()),
+            min: self.min,
+            keeps_former_primary: self.keeps_former_primary,
+            is_proxy: false,
+        };
+        Properties {
+            holders: Some(HolderLimit::new("max", self.max as usize, self.shared)),
+            connections: Some(connections),
+            rejects_after: Some(self.timeout),
+            limits: vec![Relief::Raise(self.max).of("max", "pool size")],
+            ..Properties::default()
+        }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

@@ -30,6 +30,7 @@ pub use self::hikari::HikariCp;
 pub use self::pgbouncer::{Bouncer, Mode};
 use self::runtime::{PoolConfig, Pools};
 pub use self::state::{Act, PoolState};
+use super::properties::{HolderLimit, KeptConnections, Properties, Relief};
 use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
 pub use crate::released::component::Pool;
 
@@ -92,6 +93,8 @@ const HOUSEKEEPING: SimDuration = SimDuration::from_secs(30);
 const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(250);
 /// How long PgBouncer waits for a server that does not answer.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
+/// PgBouncer's shortest `server_lifetime`.
+const SERVER_LIFETIME_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// A connection pooler between services and a database, modelled on PgBouncer.
 ///
@@ -240,7 +243,7 @@ impl Settings for PgBouncer {
         refuse!(self.clients == 0, "clients", "must be at least 1");
         refuse!(self.min > self.max, "min", "must not exceed `max` ({1}), got {0}", self.min, self.max);
         refuse!(self.reserve.is_some_and(|reserve| reserve.size == 0), "reserve.size", "must be at least 1");
-        refuse!(self.lifetime < SimDuration::from_secs(1), "lifetime", "must be at least 1s, PgBouncer's minimum");
+        refuse!(self.lifetime < SERVER_LIFETIME_MIN, "lifetime", "must be at least 1s, PgBouncer's minimum");
         if let Some(limit) = self.max_db_connections {
             let most = self.with_reserve();
             refuse!(limit == 0, "max_db_connections", "must be at least 1; omit it for no limit");
@@ -292,6 +295,33 @@ impl Settings for PgBouncer {
 
     fn readings(&self) -> &'static [Reading] {
         READINGS
+    }
+
+    fn properties(&self) -> Properties {
+        let holders = HolderLimit {
+            effective_size: self.pool_size() as usize,
+            reserve: self.reserve.map_or(0, |reserve| reserve.size),
+            ..HolderLimit::new("max", self.max as usize, self.shared)
+        };
+        let connections = KeptConnections {
+            lifetime: self.lifetime,
+            lifetime_min: SERVER_LIFETIME_MIN,
+            idle_timeout: (self.min == 0).then_some(self.idle_timeout),
+            min: Some(self.min),
+            keeps_former_primary: None,
+            is_proxy: true,
+        };
+
+        Properties {
+            holders: Some(holders),
+            connections: Some(connections),
+            rejects_after: Some(self.timeout),
+            limits: vec![
+                Relief::Raise(self.max).of("max", "pool size"),
+                Relief::Raise(self.clients).of("clients", "client limit"),
+            ],
+            ..Properties::default()
+        }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

@@ -27,6 +27,7 @@ use sim_core::{SettingsError, SimDuration, forward_check, metric};
 pub use self::broker::{Act, Broker, DeadLetterReason};
 pub use self::publisher::Publisher;
 use self::runtime::Messages;
+use super::properties::{MessageBroker, Properties, Relief};
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 
 /// A message queue, modelled on RabbitMQ 4.1 and, with a `visibility_timeout`, on Amazon SQS (API 2012-11-05).
@@ -269,6 +270,33 @@ impl Settings for Queue {
 
     fn has_backlog(&self) -> bool {
         true
+    }
+
+    fn properties(&self) -> Properties {
+        let broker = MessageBroker {
+            prefetch: Some(self.prefetch),
+            partitions: None,
+            heartbeat_timeout: self.heartbeat_timeout(),
+            has_publisher_buffer: self.publisher.buffer > 0,
+        };
+        let limits = [
+            self.visibility_timeout
+                .map(|timeout| Relief::Lengthen(timeout).of("visibility_timeout", "visibility timeout")),
+            (self.prefetch != 1).then(|| Relief::LowerTo(1).of("prefetch", "prefetch count")),
+            self.max_deliveries.map(|max| Relief::Raise(max).of("max_deliveries", "delivery limit")),
+            self.max_deliveries
+                .map(|_| Relief::Lengthen(self.redelivery_delay).of("redelivery_delay", "redelivery delay")),
+            self.max_length.map(|max| Relief::Raise(max).of("max_length", "maximum length")),
+            self.message_ttl.map(|ttl| Relief::Lengthen(ttl).of("message_ttl", "message TTL")),
+        ];
+
+        Properties {
+            broker: Some(broker),
+            // A publisher does not wait for the consumers.
+            rejects_after: None,
+            limits: limits.into_iter().flatten().collect(),
+            ..Properties::default()
+        }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

@@ -10,6 +10,7 @@ use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
 use super::StoreState;
 use super::snapshots::Snapshots;
+use crate::component::properties::Properties;
 use crate::component::{BuildContext, ComponentModel, HarmSignal, Kind, Reading, Settings, Use};
 use crate::consensus::RaftGroup;
 
@@ -182,6 +183,10 @@ impl Settings for Store {
 
     fn group(&self) -> Option<&RaftGroup> {
         Some(&self.group)
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { checks_consistency: Some(self.check), rejects_after: None, ..Properties::default() }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {

@@ -34,6 +34,7 @@ use sim_core::{SettingsError, SimDuration, forward_check, metric};
 use self::assign::Assignor;
 use self::consumers::Consumers;
 use self::log::Commit;
+use super::properties::{MessageBroker, Properties, Relief};
 use super::queue::{Publisher, publisher};
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
 
@@ -237,6 +238,20 @@ impl Settings for Stream {
 
     fn has_backlog(&self) -> bool {
         true
+    }
+
+    fn properties(&self) -> Properties {
+        let broker = MessageBroker {
+            prefetch: None,
+            partitions: Some(self.partitions),
+            heartbeat_timeout: Some(self.session_timeout),
+            has_publisher_buffer: self.publisher.buffer > 0,
+        };
+        let limits = vec![
+            Relief::LowerTo((self.max_poll_records / 10).max(1)).of("max_poll_records", "records per poll"),
+            Relief::Lengthen(self.max_poll_interval).of("max_poll_interval", "maximum poll interval"),
+        ];
+        Properties { broker: Some(broker), rejects_after: None, limits, ..Properties::default() }
     }
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
