@@ -16,7 +16,6 @@ use models::requests::plan::SiteId;
 use models::scale::{Scale, ScaleContext, Signal};
 use models::service::ServiceId;
 use models::spec::Autoscaler;
-use models::spec::Component;
 use models::world::World;
 use sim_core::{Distribution, Draw, RequestRng, SimDuration};
 
@@ -202,10 +201,8 @@ impl Assembly<'_> {
         (view.age, view.target, view.is_missing_zero) = (source.age, *average, source.missing_as_zero);
         view.is_undelivered = source.counts == CountedMessages::Undelivered;
         view.fallback = source.fallback.map(|fallback| (fallback.failures, fallback.replicas));
-        if let (CountedMessages::UpToPartitions, Some(Signal::Waiting(name))) = (source.counts, signal)
-            && let Component::Stream(stream) = &self.scenario.components[name]
-        {
-            view.replicas_max = Some(stream.partitions);
+        if let (CountedMessages::UpToPartitions, Some(Signal::Waiting(name))) = (source.counts, signal) {
+            view.replicas_max = self.scenario.components[name].properties().partitions();
         }
         view
     }

@@ -7,7 +7,6 @@ use gameday_spec::schema::{Service, Step};
 use models::component::{BuildContext, ComponentId, DataOwner, Division, Guest};
 use models::requests::plan::{EndpointId, SiteId};
 use models::service::ServiceId;
-use models::spec::Component;
 use models::world::World;
 use sim_core::{Draw, Seed, SimDuration};
 
@@ -44,7 +43,8 @@ impl Assembly<'_> {
                 seed: Seed::new(self.seed.stream(&format!("component/{name}")).next_u64()),
             };
             world.add_component(component.build(context));
-            if matches!(component, Component::Pool(pool) if pool.keeps_former_primary == Some(true)) {
+            let connections = component.properties().connections;
+            if connections.is_some_and(|connections| connections.keeps_former_primary == Some(true)) {
                 world.keep_former_primary(id);
             }
         }

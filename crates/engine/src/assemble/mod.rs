@@ -26,7 +26,6 @@ use models::requests::plan::{EndpointId, SiteId};
 use models::requests::tokens::{Lengths, Tokens};
 use models::requests::workload::{self, ArrivalStream, Shares, Source};
 use models::service::{ServiceId, ServiceSettings};
-use models::spec::Component;
 use models::traffic::Works;
 use models::world::World;
 use sim_core::rng::hash_name;
@@ -175,11 +174,9 @@ impl<'a> Assembly<'a> {
     /// If the service uses a language model, returns the fraction of an average prompt that is a shared prefix.
     /// Requests with the same key share that prefix. Returns `None` if there is no such prefix.
     fn shared_prefix_ratio(&self, service: ServiceId) -> Option<Ratio> {
-        let prefix =
-            self.topology.used_by(service).find_map(|id| match &self.scenario.components[usize::from(id.0)] {
-                Component::Llm(llm) if llm.prefix > 0 => Some(llm.prefix),
-                _ => None,
-            })?;
+        let components = self.topology.used_by(service).map(|id| &self.scenario.components[usize::from(id.0)]);
+        let models = components.filter_map(|component| component.properties().inference);
+        let prefix = models.map(|inference| inference.shared_prefix).find(|tokens| *tokens > 0)?;
         Some(Ratio::new(
             (f64::from(prefix) / self.scenario.tokens(self.scenario.workloads.values().map(|_| 1.0)).0).min(1.0),
         ))

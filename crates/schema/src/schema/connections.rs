@@ -2,7 +2,6 @@
 
 use indexmap::IndexSet;
 use models::connection::ClientConnections;
-use models::spec::{Component, Pool};
 
 use super::{Scenario, Service, Workload, split_reference, walk};
 use crate::text::key;
@@ -37,11 +36,11 @@ impl<'a> ConnectionUse<'a> {
 }
 
 impl Scenario {
-    /// The connection pools that have `keeps_former_primary: true`, with their names.
-    pub fn pools_that_keep_former_primary(&self) -> impl Iterator<Item = (&String, &Pool)> {
-        self.components.iter().filter_map(|(name, component)| match component {
-            Component::Pool(pool) if pool.keeps_former_primary == Some(true) => Some((name, pool)),
-            _ => None,
+    /// The name of each connection pool that has `keeps_former_primary: true`, and that of the service it connects to.
+    pub fn pools_that_keep_former_primary(&self) -> impl Iterator<Item = (&String, &str)> {
+        self.components.iter().filter_map(|(name, component)| {
+            let is_kept = component.properties().connections?.keeps_former_primary?;
+            is_kept.then_some((name, component.connects_to()?))
         })
     }
 

@@ -9,7 +9,7 @@ use models::component::{Division, Reading};
 use models::pod::probe::{ProbeKind, ProbeSettings};
 use models::requests::tokens::Tokens;
 use models::spec::Autoscaler;
-use models::spec::{Discipline, Visit};
+use models::spec::{Discipline, MessageBroker, Visit};
 use sim_core::{Cores, SimDuration};
 
 use super::{
@@ -179,6 +179,14 @@ impl Scenario {
     /// Whether a service stores a component's data, so that not every replica can serve every request.
     pub fn keeps_data(&self, service: &Service) -> bool {
         !self.kept_by(service).is_empty()
+    }
+
+    /// Each message broker, with its name and the endpoint that consumes its messages.
+    pub fn brokers(&self) -> impl Iterator<Item = (&String, &str, MessageBroker)> {
+        self.components.iter().filter_map(|(name, component)| {
+            let broker = component.properties().broker?;
+            Some((name, component.calls().first()?.1, broker))
+        })
     }
 
     /// The maximum total number of nodes.

@@ -8,8 +8,6 @@
 
 use std::collections::BTreeSet;
 
-use models::spec::Component;
-
 use super::replicas_max;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
@@ -29,14 +27,10 @@ pub struct NestedUse {
 /// Returns the nesting depth and deadlock-free size of the pool or lock `component`, or `None` if no request acquires
 /// it while already holding it.
 pub fn nested_use(scenario: &Scenario, component: &str) -> Option<NestedUse> {
-    let (size, is_shared) = match scenario.components.get(component)? {
-        Component::Pool(pool) => (u64::from(pool.max), pool.shared),
-        Component::PgBouncer(bouncer) => {
-            (u64::from(bouncer.max) + bouncer.reserve.map_or(0, |reserve| u64::from(reserve.size)), bouncer.shared)
-        }
-        Component::Lock(lock) => (lock.holders as u64, lock.shared),
-        _ => return None,
-    };
+    let limit = scenario.components.get(component)?.properties().holders?;
+    let size = limit.size as u64 + u64::from(limit.reserve);
+    let is_shared = limit.is_shared;
+
     let mut deepest = 0;
     let mut held = Some(0_u64);
     for service in scenario.services.values() {

@@ -4,7 +4,6 @@ mod step_changes;
 
 use gameday_syntax::tree::Item;
 use models::component::Lock;
-use models::component::database::shards::Sharding;
 use models::spec::Component;
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
@@ -163,6 +162,5 @@ fn set_copies(scenario: &mut Scenario, name: &str, copies: u16) -> Result<(), St
 
 /// The number of shards of a component, if it is a database with `Modulo` sharding.
 pub(crate) fn modulo_shards(scenario: &Scenario, name: &str) -> Option<u16> {
-    let Component::Database(database) = scenario.components.get(name)? else { return None };
-    if let Sharding::Modulo(modulo) = &database.sharding { Some(modulo.shards) } else { None }
+    scenario.components.get(name)?.properties().data?.modulo_shards
 }

@@ -4,8 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use models::balance::Balancer;
-use models::component::Database;
-use models::component::database::replication::{Reads, Replication};
 use models::connection::{ClientConnections, NameResolution};
 use models::rollout::Rollout;
 use models::spec::CallPolicy;
@@ -42,8 +40,8 @@ impl Check<'_> {
                 self.upstream(&format!("services.{}.upstreams.{}", key(name), key(to)), (name, &callees), to, client);
             }
         }
-        for (name, pool) in scenario.pools_that_keep_former_primary() {
-            if !scenario.services.get(&pool.to).is_some_and(|to| scenario.keeps_data(to)) {
+        for (name, to) in scenario.pools_that_keep_former_primary() {
+            if !scenario.services.get(to).is_some_and(|service| scenario.keeps_data(service)) {
                 let path = format!("components.{}.keeps_former_primary", key(name));
                 self.invalid(&path, "this has no effect, because the pool connects to no `Database`");
             }
@@ -160,10 +158,8 @@ impl Check<'_> {
 /// Whether one replica of a service serves all reads and writes of the data that it keeps.
 pub(super) fn has_one_primary(scenario: &Scenario, name: &str, service: &Service) -> bool {
     let is_led = |(component, settings): (&String, &Component)| {
-        let Component::Database(Database { replication: Replication::Leader(leader), .. }) = settings else {
-            return false;
-        };
-        leader.reads == Reads::Leader && scenario.keeps(service, component)
+        settings.properties().primary().is_some_and(|primary| primary.serves_all_reads)
+            && scenario.keeps(service, component)
     };
     scenario.shards_of(name) == 1 && scenario.components.iter().any(is_led)
 }
@@ -212,17 +208,9 @@ pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
         problems.extend(bypassed(scenario, &connection));
     }
     for (name, component) in &scenario.components {
-        let (to, lifetime, idle_timeout) = match component {
-            // Use a pool's idle timeout only if its minimum size is 0. Otherwise it keeps some idle connections open
-            // regardless.
-            Component::Pool(pool) => {
-                (&pool.to, pool.lifetime, (pool.least() == 0).then(|| pool.effective_idle_timeout()))
-            }
-            Component::PgBouncer(pool) => (&pool.to, pool.lifetime, (pool.min == 0).then_some(pool.idle_timeout)),
-            _ => continue,
-        };
-        let idle_timeout = idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO).unwrap_or(lifetime);
-        problems.extend(race(scenario, (name, false), to, Some(idle_timeout.min(lifetime))));
+        let Some((to, kept)) = component.connects_to().zip(component.properties().connections) else { continue };
+        let idle_timeout = kept.idle_timeout.filter(|timeout| *timeout > SimDuration::ZERO).unwrap_or(kept.lifetime);
+        problems.extend(race(scenario, (name, false), to, Some(idle_timeout.min(kept.lifetime))));
     }
     problems
 }

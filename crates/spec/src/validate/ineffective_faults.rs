@@ -4,7 +4,6 @@
 //! the run.
 
 use models::chaos::Hits;
-use models::component::database::replication::Replication;
 use models::requests::attribution::Kind;
 use models::spec::CallPolicy;
 use models::spec::Component;
@@ -84,7 +83,7 @@ pub(super) fn by_fault(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Prob
 
 /// Whether a component orders writes by the clocks of its replicas.
 fn has_timestamps(component: &Component) -> bool {
-    matches!(component, Component::Database(database) if matches!(database.replication, Replication::Quorum(_)))
+    component.properties().data.is_some_and(|data| data.has_timestamps)
 }
 
 /// The calls of a scenario.
@@ -355,10 +354,10 @@ impl EffectCheck<'_> {
         links.any(|(caller, to)| to == service && matches!(caller, Caller::Workload(_) | Caller::Service(_)))
     }
 
-    /// Whether a component other than a stream sends requests to the service.
+    /// Whether a component other than a partitioned log sends requests to the service.
     fn has_queue(&self, service: &str) -> bool {
         let mut senders =
-            self.scenario.components.values().filter(|component| !matches!(component, Component::Stream(_)));
+            self.scenario.components.values().filter(|component| component.properties().partitions().is_none());
         senders.any(|sender| sender.calls().iter().any(|(_, to)| split_reference(to).0 == service))
     }
 

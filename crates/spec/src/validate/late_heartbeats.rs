@@ -1,7 +1,5 @@
 //! Says when loss or delay could make real heartbeats time out that only a cut stops in the simulation.
 
-use models::component::database::failover::Failover;
-use models::component::database::replication::Replication;
 use models::spec::{Component, Disruption, Impact};
 use sim_core::SimDuration;
 
@@ -18,23 +16,13 @@ pub(super) const NO_FAILOVER: &str =
 
 /// Whether the real replicas of a database could take their leader for dead.
 pub(super) fn may_cause_failover(component: &Component, impacts: &[Impact]) -> bool {
-    let Component::Database(database) = component else { return false };
-    let Replication::Leader(leader) = &database.replication else { return false };
-    let timeout = match &leader.failover {
-        Failover::Raft(raft) => raft.0.election_timeout.0,
-        Failover::RedisCluster(cluster) => cluster.node_timeout,
-        _ => return false,
-    };
-    exceed(impacts, timeout / 4, HARMLESS_LOSS)
+    let timeout = component.properties().primary().and_then(|primary| primary.heartbeat_timeout);
+    timeout.is_some_and(|duration| exceed(impacts, duration / 4, HARMLESS_LOSS))
 }
 
 /// Whether real brokers could take the consumers of a stream or queue for dead.
 pub(super) fn may_expel_consumers(component: &Component, impacts: &[Impact]) -> bool {
-    let timeout = match component {
-        Component::Stream(stream) => Some(stream.session_timeout),
-        Component::Queue(queue) => queue.heartbeat_timeout(),
-        _ => None,
-    };
+    let timeout = component.properties().broker.and_then(|broker| broker.heartbeat_timeout);
     timeout.is_some_and(|duration| exceed(impacts, duration / 3, HARMLESS_LOSS_FOR_SESSIONS))
 }
 

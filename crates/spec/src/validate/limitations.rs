@@ -1,7 +1,5 @@
 //! Detects the limitations of the models that can turn a failure into a pass in this scenario.
 
-use models::spec::Component;
-
 use super::gaps::KnownGap;
 use crate::schema::{Exposure, Fault, Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
@@ -40,12 +38,9 @@ fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault)
     let is_silent = fault.what.properties().is_silent;
     let name = fault.target.service.as_deref().filter(|_| is_silent)?;
     let service = scenario.services.get(name)?;
-    let is_database = |(component, settings): (&String, &Component)| {
-        matches!(settings, Component::Database(_)) && scenario.keeps(service, component)
-    };
     let mut clients = scenario.services.values().filter_map(|caller| caller.upstreams.get(name));
     let has_connections = clients.any(|client| client.is_balanced_per_request());
-    let is_exposed = has_connections && service.replica_count() > 1 && scenario.components.iter().any(is_database);
+    let is_exposed = has_connections && service.replica_count() > 1 && scenario.keeps_data(service);
     let message = format!(
         "the callers of {name} follow a failover at once, but real ones can keep their connection to a lost primary \
          for 15 minutes"

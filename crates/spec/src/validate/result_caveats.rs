@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use models::chaos::Hits;
-use models::spec::{Component, Schedule};
+use models::spec::Schedule;
 
 use super::{calibration_caveats, ineffective_faults};
 use crate::inputs::Inputs;
@@ -55,11 +55,8 @@ pub fn fault_gaps(scenario: &Scenario, inputs: &Inputs) -> Vec<(usize, Problem)>
 /// Returns a warning for each load balancing setting of a service that only consumes messages. A broker chooses the
 /// consumer itself.
 fn ignored_consumer_settings(scenario: &Scenario) -> Vec<Problem> {
-    let brokers = scenario.components.values().filter(|own| matches!(own, Component::Queue(_) | Component::Stream(_)));
-    let mut consumers = BTreeSet::new();
-    for broker in brokers {
-        consumers.extend(broker.calls().iter().map(|(_, to)| split_reference(to).0.to_owned()));
-    }
+    let mut consumers: BTreeSet<String> =
+        scenario.brokers().map(|(_, to, _)| split_reference(to).0.to_owned()).collect();
     each_call(scenario, &mut |caller, to, _| {
         if matches!(caller, Caller::Workload(_) | Caller::Service(_)) {
             consumers.remove(split_reference(to).0);

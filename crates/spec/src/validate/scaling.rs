@@ -2,7 +2,6 @@
 
 use models::scale::{History, Need, Signal};
 use models::spec::Autoscaler;
-use models::spec::Component;
 use sim_core::{Cores, SimDuration};
 
 use super::{Check, REPLICAS_MAX};
@@ -42,10 +41,12 @@ impl Check<'_> {
             self.invalid(&format!("{path}.age"), format!("`age` must be at most {AGE_MAX}"));
         }
         let measured = if let Signal::Waiting(name) = signal { self.scenario.components.get(name) } else { None };
-        let lacks = match (source.counts, measured) {
-            (CountedMessages::Undelivered, Some(Component::Queue(_))) | (CountedMessages::Unfinished, _) => None,
+        let broker = measured.and_then(|component| component.properties().broker);
+        let lacks = match (source.counts, broker) {
+            (CountedMessages::Unfinished, _) => None,
+            (CountedMessages::Undelivered, Some(broker)) if broker.prefetch.is_some() => None,
             (CountedMessages::Undelivered, _) => Some("the backlog of a `Queue`"),
-            (CountedMessages::UpToPartitions, Some(Component::Stream(_))) if average.is_some() => None,
+            (CountedMessages::UpToPartitions, Some(broker)) if broker.partitions.is_some() && average.is_some() => None,
             (CountedMessages::UpToPartitions, _) => Some("the lag of a `Stream`, and a target in `average`"),
             (other, _) => unreachable!("{other:?} has no validation"),
         };

@@ -3,8 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use models::component::database::shards::Sharding;
-use models::spec::Component;
 use sim_core::Keys;
 
 use crate::layout::{Caller, each_call};
@@ -17,16 +15,16 @@ pub fn unreliable_sizes(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(index, check): (usize, &Expect)| {
         let shard = check.metric.as_deref()?.strip_suffix(".size.max")?;
         let name = shard.rsplit_once('[').map_or(shard, |(name, _)| name);
-        let Some(Component::Database(database)) = scenario.components.get(name) else { return None };
+        let component = scenario.components.get(name)?;
+        let records = component.properties().data?.records;
         let first_key = |workload: &Workload| match workload.keys {
             Some(Keys::New { keys }) if writes(scenario, workload, name) => Some(keys),
             _ => None,
         };
-        let records = database.records;
         let first_keys = Vec::from_iter(scenario.workloads.values().filter_map(first_key));
         let inserts = format!("give one workload that inserts records `keys: New(keys: {records})`");
         let (reason, help) = match first_keys[..] {
-            _ if matches!(database.sharding, Sharding::ByRegion(_)) => (
+            _ if component.divides(1).is_some_and(|division| division.by_region) => (
                 "assumes that every region has the same number of records".to_owned(),
                 "to check the largest region, give it a database of its own".to_owned(),
             ),

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use models::component::cache::FILLED_MAX;
-use models::spec::Component;
 
 use super::Check;
 use crate::schema::replicas_max;
@@ -43,9 +42,9 @@ impl Check<'_> {
         }
         let mut total = 0_u64;
         for ((name, component), users) in components.iter().zip(users) {
-            let Component::Cache(cache) = component else { continue };
-            let (entries, field) = (cache.preloaded, "preloaded").max((cache.warm, "warm"));
-            total = total.saturating_add(entries.saturating_mul(if cache.shared { 1 } else { users }));
+            let Some(cache) = component.properties().cache else { continue };
+            let (entries, field) = cache.filled;
+            total = total.saturating_add(entries.saturating_mul(if cache.is_shared { 1 } else { users }));
             if total > FILLED_MAX {
                 let message = format!(
                     "too many entries are loaded into the caches of all replicas: the limit is {FILLED_MAX}, found {total}"

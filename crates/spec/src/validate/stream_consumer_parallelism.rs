@@ -5,9 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use models::component::Stream;
-use models::spec::Component;
-
 use super::dependency_cycles::Endpoint;
 use super::rollout_analyses::rounded;
 use crate::schema::replicas_max;
@@ -23,7 +20,9 @@ pub(super) fn consumers(scenario: &Scenario) -> BTreeSet<Endpoint> {
 /// each service's peak number of concurrently processed records.
 pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem> {
     let mut partitions = vec![Vec::new(); scenario.services.len()];
-    streams(scenario).for_each(|(stream, (service, _))| partitions[service].push(stream.partitions));
+    for (count, (service, _)) in streams(scenario) {
+        partitions[service].push(count);
+    }
     let warning = |(index, (name, service)): (usize, (&String, &Service))| {
         let own = || partitions[index].iter().copied();
         let replicas = replicas_max(service);
@@ -44,10 +43,9 @@ pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem>
     scenario.services.iter().enumerate().filter_map(warning).collect()
 }
 
-/// All streams, each with the endpoint that consumes it.
-fn streams(scenario: &Scenario) -> impl Iterator<Item = (&Stream, Endpoint)> {
-    scenario.components.values().filter_map(|component| {
-        let Component::Stream(stream) = component else { return None };
-        Some((stream, scenario.resolve(&stream.to).expect("references are validated first")))
+/// The partition count of each stream, and the endpoint that consumes it.
+fn streams(scenario: &Scenario) -> impl Iterator<Item = (u32, Endpoint)> {
+    scenario.brokers().filter_map(|(_, to, broker)| {
+        Some((broker.partitions?, scenario.resolve(to).expect("references are validated first")))
     })
 }

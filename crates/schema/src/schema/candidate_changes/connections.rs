@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use models::connection::{BalancingLayer, ClientConnections, NameResolution, ServerConnections};
-use models::spec::Component;
 use sim_core::SimDuration;
 use sim_core::strategy::CandidateChange;
 
@@ -17,8 +16,6 @@ const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 /// A proposed server idle timeout exceeds its clients' idle timeouts by this margin, which must be longer than a round
 /// trip.
 const IDLE_MARGIN: SimDuration = SimDuration::from_secs(5);
-/// HikariCP's shortest `maxLifetime`.
-const POOL_LIFETIME_MIN: SimDuration = SimDuration::from_secs(30);
 
 fn duration(path: &str, value: SimDuration, about: String) -> CandidateChange {
     CandidateChange::new(path, format!("\"{value}\""), about)
@@ -37,15 +34,12 @@ impl Scenario {
             let mut idle_timeouts: Vec<_> =
                 clients.iter().filter(|client| races(client)).map(|client| client.idle_timeout).collect();
             for (pool, component) in &self.components {
-                let Component::Pool(settings) = component else { continue };
-                if component.connects_to() == Some(name.as_str()) {
-                    idle_timeouts.push(Some(if settings.least() == 0 {
-                        settings.effective_idle_timeout()
-                    } else {
-                        settings.lifetime
-                    }));
+                if component.connects_to() == Some(name.as_str())
+                    && let Some(kept) = component.properties().client_connections()
+                {
+                    idle_timeouts.push(Some(kept.idle_timeout.unwrap_or(kept.lifetime)));
                     let half = service.server.idle_timeout.map(|timeout| timeout / 2);
-                    all.extend(half.filter(|half| (POOL_LIFETIME_MIN..settings.lifetime).contains(half)).map(|half| {
+                    all.extend(half.filter(|half| (kept.lifetime_min..kept.lifetime).contains(half)).map(|half| {
                         let about =
                             format!("replace the connections of {pool} after {half}, before {name} closes them");
                         duration(&format!("components.{}.lifetime", key(pool)), half, about)

@@ -8,7 +8,7 @@
 use models::amount::Amount;
 use models::spec::Autoscaler;
 use models::spec::CallPolicy;
-use models::spec::Component;
+use models::spec::{Component, ComponentLimit, Relief};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Cores, SimDuration};
 
@@ -184,50 +184,29 @@ impl Scenario {
     }
 
     fn component_limits(&self, name: &str, component: &Component) -> Vec<Changes> {
-        let change = |field: &str, value: String, verb: &str, what: &str| {
-            let about = format!("{verb} the {what} of {name} to {value}");
-            CandidateChange::new(field, value, about).below(&format!("components.{}", key(name)))
-        };
-        let raise = |field, what, limit: u32| change(field, limit.saturating_mul(FACTOR).to_string(), "raise", what);
-        let lengthen = |field, what, limit: SimDuration| change(field, (limit * 10).to_string(), "raise", what);
-        let safe_size = || {
-            let size = nested_use(self, name).and_then(|nested| nested.safe_size.filter(|safe| *safe > nested.size))?;
-            Some(change("max", size.to_string(), "raise", "pool size"))
-        };
-        let consumer = |to: &str| self.services.get_key_value(split_reference(to).0);
-        let mut together = Vec::new();
-        let alone = match component {
-            Component::Pool(pool) => vec![safe_size(), Some(raise("max", "pool size", pool.max))],
-            Component::PgBouncer(pool) => vec![
-                safe_size(),
-                Some(raise("max", "pool size", pool.max)),
-                Some(raise("clients", "client limit", pool.clients)),
-            ],
-            Component::Lock(lock) => vec![lock.timeout.map(|timeout| lengthen("timeout", "timeout", timeout))],
-            Component::Queue(queue) => vec![
-                queue.visibility_timeout.map(|timeout| lengthen("visibility_timeout", "visibility timeout", timeout)),
-                (queue.prefetch != 1).then(|| change("prefetch", "1".to_owned(), "lower", "prefetch count")),
-                queue.max_deliveries.map(|max| raise("max_deliveries", "delivery limit", max)),
-                queue.max_deliveries.map(|_| lengthen("redelivery_delay", "redelivery delay", queue.redelivery_delay)),
-                queue.max_length.map(|max| raise("max_length", "maximum length", max)),
-                queue.message_ttl.map(|ttl| lengthen("message_ttl", "message TTL", ttl)),
-            ],
-            Component::Stream(stream) => {
-                // Raise partitions and consumer replicas together: a partition has only one consumer, so neither helps
-                // alone.
-                together.extend(consumer(&stream.to).map(|(name, service)| {
-                    [vec![raise("partitions", "partitions", stream.partitions)], more_replicas(name, service, FACTOR)]
-                        .concat()
-                }));
-                let batch = (stream.max_poll_records / 10).max(1).to_string();
-                vec![
-                    Some(change("max_poll_records", batch, "lower", "records per poll")),
-                    Some(lengthen("max_poll_interval", "maximum poll interval", stream.max_poll_interval)),
-                ]
-            }
-            _ => Vec::new(),
-        };
-        alone.into_iter().flatten().map(|change| vec![change]).chain(together).collect()
+        let properties = component.properties();
+        let mut all = Vec::new();
+
+        if let Some(limit) = properties.pool_limit()
+            && let Some(nested) = nested_use(self, name)
+            && let Some(size) = nested.safe_size.filter(|size| *size > nested.size)
+        {
+            all.push(vec![component_change(name, limit.setting, "raise the pool size", size.to_string())]);
+        }
+
+        for limit in &properties.limits {
+            all.push(vec![relaxed(name, *limit)]);
+        }
+
+        // Raise partitions and consumer replicas together: a partition has only one consumer, so neither helps alone.
+        if let Some(partitions) = properties.partitions()
+            && let Some((_, to)) = component.calls().first()
+            && let Some((consumer, service)) = self.services.get_key_value(split_reference(to).0)
+        {
+            let limit = ComponentLimit { setting: "partitions", noun: "partitions", relief: Relief::Raise(partitions) };
+            all.push([vec![relaxed(name, limit)], more_replicas(consumer, service, FACTOR)].concat());
+        }
+        all
     }
 
     /// Doubles each node pool that has no autoscaler.
@@ -241,6 +220,22 @@ impl Scenario {
             })
             .collect()
     }
+}
+
+/// Relaxes a limit of the component `name`.
+fn relaxed(name: &str, limit: ComponentLimit) -> CandidateChange {
+    let (verb, value) = match limit.relief {
+        Relief::Raise(count) => ("raise", count.saturating_mul(FACTOR).to_string()),
+        Relief::Lengthen(duration) => ("raise", (duration * 10).to_string()),
+        Relief::LowerTo(count) => ("lower", count.to_string()),
+    };
+    component_change(name, limit.setting, &format!("{verb} the {}", limit.noun), value)
+}
+
+/// Changes a setting of the component `name`. `action` begins the description, as in "raise the pool size".
+fn component_change(name: &str, setting: &str, action: &str, value: String) -> CandidateChange {
+    let about = format!("{action} of {name} to {value}");
+    CandidateChange::new(setting, value, about).below(&format!("components.{}", key(name)))
 }
 
 /// The total CPU request of a service's pods at its maximum replica count, in millicores.
