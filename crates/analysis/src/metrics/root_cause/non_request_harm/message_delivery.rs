@@ -1,4 +1,4 @@
-//! Explains redelivered and discarded messages of queues and streams.
+//! Explains what the settings of queues and streams cause: redelivered and discarded messages, and limits on consumers.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ use super::{Chain, Finding, LOOKBACK, duration};
 use crate::metrics::incidents::component_signals::consumer;
 use crate::metrics::mean;
 use crate::metrics::root_cause::load::FULL;
-use crate::metrics::root_cause::{Analysis, name, ranked};
+use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name, ranked};
 
 /// A service counts as stalled if its throughput falls below this fraction of its earlier throughput.
 const STALLED_THROUGHPUT: f64 = 0.5;
@@ -26,6 +26,13 @@ const SLOW_POLL_SHARE: f64 = 0.7;
 /// Expulsions from a consumer group count as self-sustaining if they still occur near the end of the run. "Near" means
 /// within this many poll durations.
 const FINAL_POLLS: f64 = 2.0;
+/// Consumer group rebalances are blamed for a backlog if at least this fraction of the partitions has no consumer.
+const STOPPED: f64 = 0.1;
+/// A consumer service counts as having several replicas if it runs more than this many on average. A single active
+/// consumer then leaves the others idle.
+const SEVERAL_REPLICAS: f64 = 1.5;
+/// A prefetch or partition limit is the bottleneck once consumers use this fraction of it.
+const LIMIT_REACHED: f64 = 0.8;
 
 impl Analysis<'_> {
     pub(super) fn why_redelivered(&self, id: ComponentId) -> Chain {
@@ -109,6 +116,73 @@ impl Analysis<'_> {
         let claim =
             format!("{at} is down or hard to reach (fault {})", self.layout.faults[usize::from(record.fault.0)]);
         Some(self.found("unreachable broker", Part::Component(id), claim).certain_if(false))
+    }
+
+    /// Blames a backlog on a delayed rebalance, if partitions went unconsumed while the consumer group waited for a
+    /// terminated member's session to time out.
+    pub(super) fn rebalance_after_failure(&self, id: ComponentId, service: ServiceId) -> Option<Chain> {
+        let (at, Component::Stream(stream)) = self.settings_of(id) else { return None };
+        let recent = self.looking_back(stream.session_timeout.as_secs_f64());
+        let &(cause, _) = recent.incidents(service, &recent.during).first()?;
+        let stopped = self.reading(id, "stopped");
+        let claim = format!("the consumer group of {at} waits for a lost member before it rebalances");
+        let wait = self
+            .found("rebalance", Part::Component(id), claim)
+            .noting(format!("{stopped:.0} of {} partitions have no consumer", stream.partitions))
+            .noting(format!("its session_timeout is {}", stream.session_timeout));
+        let consumer = name(self.layout, Part::Service(service));
+        let claim = format!("replicas of {consumer} terminated ({})", cause.label().replace('_', " "));
+        let terminated = self.found("terminated replica", Part::Service(service), claim);
+        (stopped >= STOPPED * f64::from(stream.partitions)).then(|| wait.or_deeper(terminated.root()))
+    }
+
+    /// Finds the limit on the throughput of consumers that are working at their normal speed.
+    pub(super) fn consumer_limit(&self, id: ComponentId, service: ServiceId) -> Finding {
+        let (at, settings) = self.settings_of(id);
+        let consumer = name(self.layout, Part::Service(service));
+        let gauge = |gauge| self.gauge(service, gauge, &self.during);
+        let busy = gauge(Gauge::Busy);
+        let running = gauge(Gauge::Running);
+        let level = |reading| self.reading(id, reading);
+        let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
+        let of_component = |kind, claim| self.found(kind, Part::Component(id), claim);
+        let utilisation = self.utilisation(service, &self.during);
+        tracing::debug!(utilisation, saturated_from = FULL, running, busy, "looking for the consumers' limit");
+        let idle = Evidence::Share { share: utilisation, of: format!("of the capacity of {consumer} is in use") };
+        let idle = utilisation.is_finite().then_some(idle);
+        match settings {
+            _ if running < REPLICA_PRESENT => of_service("no consumer", format!("{consumer} has no running replica")),
+            _ if utilisation >= FULL => of_service("overload", format!("{consumer} is saturated"))
+                .noting(format!("a message takes {}", duration(self.service_seconds(service)))),
+            Component::Queue(Queue { single_active_consumer: true, .. }) if running > SEVERAL_REPLICAS => {
+                of_component("single consumer", format!("{at} delivers to a single active consumer")).with(idle)
+            }
+            Component::Queue(queue) if busy >= LIMIT_REACHED * running * f64::from(queue.prefetch_limit()) => {
+                let prefetch = queue.prefetch_limit();
+                of_component("prefetch", format!("the prefetch of {at} ({prefetch}) limits its consumers")).with(idle)
+            }
+            Component::Queue(Queue { fifo: true, .. }) => {
+                let claim = format!("each message group of {at} is processed one message at a time");
+                of_component("message groups", claim).with(idle).certain_if(false)
+            }
+            Component::Stream(Stream { partitions, .. }) if busy >= LIMIT_REACHED * f64::from(*partitions) => {
+                let claim = format!("the partition count of {at} ({partitions}) limits its consumers");
+                of_component("partitions", claim).with(idle)
+            }
+            Component::Stream(Stream { partitions, .. }) if level("stopped") >= STOPPED * f64::from(*partitions) => {
+                of_service("rebalance", format!("partitions of {at} wait for replicas of {consumer} to rebalance"))
+                    .noting(format!("{:.1} of {partitions} partitions have no consumer", level("stopped")))
+                    .certain_if(false)
+            }
+            Component::Stream(_) if level("worst_lag") >= DOMINANT_SHARE * level("lag") => {
+                let of = "of the lag is in one partition".to_owned();
+                of_component("hot partition", format!("{at} has a hot partition"))
+                    .with([Evidence::Share { share: level("worst_lag") / level("lag"), of }])
+                    .with(idle)
+                    .certain_if(busy >= LIMIT_REACHED)
+            }
+            _ => of_service("slow consumer", format!("{consumer} does not keep up")).with(idle).certain_if(false),
+        }
     }
 
     /// Whether a service completed almost nothing, although it had work.
