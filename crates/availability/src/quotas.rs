@@ -4,7 +4,7 @@ use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
 use models::policy::Budget;
 use models::policy::limit::Limiter;
-use models::spec::{CallPolicy, Component};
+use models::spec::CallPolicy;
 use sim_core::{Rate, SimDuration};
 
 /// The slowest drain of a bucket that an estimate waits for, as a fraction of its rate.
@@ -21,11 +21,7 @@ pub(crate) fn exhaustion_time(scenario: &Scenario) -> SimDuration {
 
 /// Whether a retry budget or a publisher's buffer can hide a fault until it runs out.
 pub(crate) fn has_reserve(scenario: &Scenario) -> bool {
-    let mut found = scenario.components.values().any(|component| match component {
-        Component::Queue(queue) => queue.publisher.buffer > 0,
-        Component::Stream(stream) => stream.publisher.buffer > 0,
-        _ => false,
-    });
+    let mut found = scenario.brokers().any(|(.., broker)| broker.has_publisher_buffer);
     each_call(scenario, &mut |_, _, policies| {
         for policy in policies {
             if let CallPolicy::Retry(retry) = policy {

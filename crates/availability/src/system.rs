@@ -4,8 +4,7 @@ use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{Fault, Scenario};
 use models::chaos::{Random, Times};
-use models::component::cache::Cache;
-use models::spec::{Component, Prerequisite, Schedule, Trigger};
+use models::spec::{CachedEntries, Prerequisite, Schedule, Trigger};
 use sim_core::{Seed, SimDuration};
 
 use crate::failure_process::FailureProcess;
@@ -112,10 +111,7 @@ impl<'a> System<'a> {
             ramp: if load.length > SimDuration::ZERO { filling.max(scaling) } else { filling },
             warm_up: scenario.warm_up.max(WARM_UP_MIN).max(filling).max(scaling).max(exhaustion.unwrap_or_default()),
             quiet: SimDuration::from_secs_f64(QUIET_REQUESTS / slowest).clamp(QUIET_MIN, QUIET_MAX),
-            expiry: STRAIN_TIME.max(
-                longest_lifetime(scenario, |cache| cache.stale_if_error.max(cache.stale_while_revalidate))
-                    .scale(JITTER),
-            ),
+            expiry: STRAIN_TIME.max(longest_lifetime(scenario, |cache| cache.stale_for).scale(JITTER)),
             lifetime: longest_lifetime(scenario, |_| SimDuration::ZERO),
             exhaustion,
             layout,
@@ -166,8 +162,8 @@ fn visit_fill_time(scenario: &Scenario, inputs: &Inputs) -> SimDuration {
 fn cache_fill_time(scenario: &Scenario, rate: f64) -> SimDuration {
     let mut longest = SimDuration::ZERO;
     for component in scenario.components.values() {
-        if let Component::Cache(cache) = component {
-            let by_size = cache.entries.map(|count| SimDuration::from_secs_f64(3.0 * count as f64 / rate));
+        if let Some(cache) = component.properties().cache {
+            let by_size = cache.capacity.map(|count| SimDuration::from_secs_f64(3.0 * count as f64 / rate));
             longest = longest.max(by_size.into_iter().chain(cache.ttl).fold(CACHE_FILL_MAX, SimDuration::min));
         }
     }
@@ -175,16 +171,17 @@ fn cache_fill_time(scenario: &Scenario, rate: f64) -> SimDuration {
 }
 
 /// The longest time for which a cached entry or an open connection can hide a fault. `grace` extends that of a cache.
-fn longest_lifetime(scenario: &Scenario, grace: fn(&Cache) -> SimDuration) -> SimDuration {
+fn longest_lifetime(scenario: &Scenario, grace: fn(CachedEntries) -> SimDuration) -> SimDuration {
     let spares_open_connections = |fault: &Fault| fault.what.properties().needs == Some(Prerequisite::NewCalls);
     let counts_connections = scenario.faults.iter().any(spares_open_connections);
 
     let of_servers =
         scenario.services.values().filter_map(|service| service.server.max_age).filter(|_| counts_connections);
-    let of_components = scenario.components.values().filter_map(|component| match component {
-        Component::Cache(cache) => Some(cache.ttl? + grace(cache)),
-        Component::Pool(pool) if counts_connections => Some(pool.lifetime),
-        _ => None,
+    let of_components = scenario.components.values().filter_map(|component| {
+        let properties = component.properties();
+        let of_entries = properties.cache.and_then(|cache| Some(cache.ttl? + grace(cache)));
+        let connections = properties.client_connections().filter(|_| counts_connections);
+        of_entries.max(connections.map(|connections| connections.lifetime))
     });
     of_servers.chain(of_components).max().unwrap_or_default()
 }

@@ -8,7 +8,6 @@ use gameday_spec::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use gameday_spec::text::closest;
 use models::component::SideEffect;
 use models::metric_spec::{self, Reading};
-use models::spec::Component;
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::results::{Check, Verdict};
@@ -143,7 +142,8 @@ impl Goal {
 
     /// The consistency guarantees of the scenario's stores, if it has any.
     pub(crate) fn store_guarantees(scenario: &Scenario) -> Option<Goal> {
-        let has_store = scenario.components.values().any(|component| matches!(component, Component::Store(_)));
+        let has_store =
+            scenario.components.values().any(|component| component.properties().checks_consistency.is_some());
         has_store.then_some(Goal { kind: Kind::Consistency, expect: None })
     }
 

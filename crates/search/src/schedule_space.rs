@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use gameday_spec::Loaded;
 use gameday_spec::schema::{Scenario, Search};
-use models::spec::Component;
 use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, Time};
@@ -102,7 +101,7 @@ pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> V
     let remote = remote.map(|(name, _)| (Some(name.clone()), Extent::Servers));
     match kind {
         Kind::Flush => {
-            let caches = scenario.components.iter().filter(|(_, component)| matches!(component, Component::Cache(_)));
+            let caches = scenario.components.iter().filter(|(_, component)| component.properties().cache.is_some());
             caches.map(|(name, _)| whole(name)).collect()
         }
         Kind::LoseZone | Kind::LoseRegion => vec![(None, Extent::One)],

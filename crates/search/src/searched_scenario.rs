@@ -11,7 +11,6 @@ use gameday_experiments::study::Fingerprint;
 use gameday_spec::Loaded;
 use gameday_spec::schema::{During, Expect, Scenario, Service};
 use gameday_spec::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
-use models::spec::Component;
 use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
@@ -133,10 +132,8 @@ fn between(scenario: &Scenario) -> Result<(u64, u64), BoundsError> {
 
 /// The overrides that all runs of a search share.
 fn for_every_run(scenario: &Scenario) -> Edits {
-    let unchecked = scenario
-        .components
-        .iter()
-        .filter(|(_, component)| matches!(component, Component::Store(store) if !store.check));
+    let unchecked =
+        scenario.components.iter().filter(|(_, component)| component.properties().checks_consistency == Some(false));
     // Turn off `guard`, which would end the faults early, and `scorecard`, which runs trials of its own.
     let unwanted = [("guard", scenario.guard), ("scorecard", scenario.scorecard)].into_iter().filter(|(_, is)| *is);
     let checked = unchecked.map(|(name, _)| format!("components.{}.check=true", key(name)));

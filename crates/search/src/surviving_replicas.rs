@@ -7,8 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_spec::schema::{Scenario, Step, walk};
-use models::component::{Queue, Stream};
-use models::spec::Component;
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 
@@ -90,16 +88,16 @@ impl Redundancy {
 
     /// Whether client requests have no fallback when a fault of this kind takes down a remote component.
     fn needs(&self, scenario: &Scenario, name: &String, kind: Kind) -> bool {
-        self.used_components.contains(name)
-            && match &scenario.components[name] {
-                Component::Cache(cache) => cache.required,
-                // A publisher's buffer covers a broker outage, but not `Errors`: messages that the broker rejects are
-                // not buffered.
-                Component::Queue(Queue { publisher, .. }) | Component::Stream(Stream { publisher, .. }) => {
-                    publisher.buffer == 0 || kind == Kind::Errors
-                }
-                _ => true,
-            }
+        if !self.used_components.contains(name) {
+            return false;
+        }
+
+        let properties = scenario.components[name].properties();
+        let counts_as_miss = properties.cache.is_some_and(|cache| !cache.is_required);
+        // A publisher's buffer covers a broker outage, but not `Errors`: messages that the broker rejects are not
+        // buffered.
+        let is_buffered = properties.broker.is_some_and(|broker| broker.has_publisher_buffer) && kind != Kind::Errors;
+        !counts_as_miss && !is_buffered
     }
 }
 

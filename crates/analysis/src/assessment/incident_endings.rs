@@ -13,7 +13,6 @@ use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{During, Scenario, Workload};
-use models::spec::Component;
 use models::traffic::Profile;
 use models::world::Gauge;
 use serde::{Deserialize, Serialize};
@@ -315,7 +314,7 @@ impl<'a> Endings<'a> {
         let has_only_queues = scenario.components.is_empty();
         let objective = measure.slow[index].objective;
         let has_no_data =
-            scenario.components.values().all(|part| matches!(part, Component::Pool(_) | Component::Lock(_)));
+            scenario.components.values().all(|component| component.properties().application_limit().is_some());
         let is_mild = has_no_data && (incident.failed as f64) < COLLAPSE * incident.ended as f64;
         let is_brief = has_only_queues && self.end_s - from_s < CHRONIC.0 * self.end_s;
         let accepts_failures = incident.failed == 0 || objective.failure_budget.is_some() && (is_young || is_mild);

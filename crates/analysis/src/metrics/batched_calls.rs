@@ -6,7 +6,6 @@ use gameday_engine::measure::Measure;
 use gameday_engine::measure::subject::Subject;
 use gameday_spec::layout::{Caller, Layout};
 use gameday_spec::schema::{Service, Step, walk};
-use models::spec::Component;
 use sim_core::metric_value::MetricValue;
 
 /// For each subject that depends on such a call, the largest mean size of a batch. `values` are the run's metrics.
@@ -14,7 +13,7 @@ pub(super) fn mean_sizes(layout: &Layout<'_>, measure: &Measure, values: &[Metri
     let scenario = layout.scenario;
     let mut found = Vec::new();
     for ((name, component), meters) in scenario.components.iter().zip(&measure.components) {
-        if matches!(component, Component::Batcher(_))
+        if component.properties().inference.is_some_and(|inference| inference.batches_calls)
             && let Some(waits) = meters.iter().find(|meter| meter.reading.name == "wait")
             && let Some(batches) =
                 values.iter().find(|value| value.metric.subject == *name && value.metric.name == "batches")

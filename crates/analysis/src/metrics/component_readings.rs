@@ -63,10 +63,10 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
 
 /// Computes a database shard's peak data size per replica. Returns `None` for other components.
 fn shard_size(subject: &str, component: &Component, meters: &[ReadingMeter]) -> Option<MetricValue> {
-    let Component::Database(database) = component else { return None };
+    let data = component.properties().data?;
     let records = meters.iter().find(|meter| meter.reading.kind == Kind::Level("records"))?;
     let most = records.steps.iter().map(|(_, sum)| sum.mean()).fold(f64::NAN, f64::max);
-    let size = most * database.record_size.count() as f64 / f64::from(1 << 30);
+    let size = most * data.record_size.count() as f64 / f64::from(1 << 30);
     Some(MetricValue::new("shard", subject, "size.max", "GiB", size))
 }
 

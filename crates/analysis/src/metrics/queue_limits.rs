@@ -4,7 +4,7 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
-use models::spec::{CallPolicy, Component};
+use models::spec::CallPolicy;
 use models::world::Gauge;
 use sim_core::SimDuration;
 
@@ -19,7 +19,8 @@ pub(super) fn shortest(scenario: &Scenario, measure: &Measure) -> Option<SimDura
         .flat_map(|meter| [Gauge::Busy, Gauge::Waiting].map(|gauge| meter.gauges[gauge as usize].mean()));
     let most_in_flight = LONGEST_QUEUE * gauges.sum::<f64>();
 
-    let mut limits = Vec::from_iter(scenario.components.values().filter_map(of_component));
+    let mut limits: Vec<SimDuration> =
+        scenario.components.values().filter_map(|component| component.properties().rejects_after).collect();
     each_call(scenario, &mut |_, _, policies| {
         limits.extend(policies.iter().filter_map(|policy| of_policy(policy, most_in_flight)))
     });
@@ -44,19 +45,6 @@ fn of_policy(policy: &CallPolicy, most_in_flight: f64) -> Option<SimDuration> {
         CallPolicy::Retry(_) | CallPolicy::RetryScript(_) | CallPolicy::Hedge(_) | CallPolicy::ConnectTimeout(_) => {
             None
         }
-        _ => Some(SimDuration::ZERO),
-    }
-}
-
-/// A component that is not listed, such as a model server, may reject a request at once.
-fn of_component(component: &Component) -> Option<SimDuration> {
-    match component {
-        Component::Lock(lock) => lock.timeout,
-        Component::Pool(pool) => Some(pool.timeout),
-        Component::PgBouncer(pooler) => Some(pooler.timeout),
-        Component::Cache(_) | Component::Ledger(_) | Component::Database(_) | Component::Store(_) => None,
-        // A publisher does not wait for the consumers.
-        Component::Queue(_) | Component::Stream(_) => None,
         _ => Some(SimDuration::ZERO),
     }
 }

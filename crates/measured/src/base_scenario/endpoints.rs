@@ -2,7 +2,6 @@
 
 use gameday_spec::schema::{Call, ServiceRole, Step, walk};
 use gameday_spec::text::key;
-use models::spec::Component;
 
 use super::{Base, service_path};
 
@@ -122,7 +121,7 @@ fn collect<'a>(
 }
 
 fn is_pool(base: &Base<'_>, name: &str) -> bool {
-    matches!(base.scenario.components.get(name), Some(Component::Pool(_) | Component::Lock(_)))
+    base.scenario.components.get(name).is_some_and(|component| component.properties().application_limit().is_some())
 }
 
 fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {

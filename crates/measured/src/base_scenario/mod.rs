@@ -12,7 +12,6 @@ use std::ops::Range;
 use gameday_spec::schema::{Scenario, Service, ServiceRole};
 use gameday_spec::text::{Diagnostics, Outline, Source, key};
 use gameday_syntax::tree::{Item, Mark, Provenance};
-use models::spec::Component;
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
 use self::guess_comment_scope::SharedLines;
@@ -80,12 +79,8 @@ impl<'a> Base<'a> {
     }
 
     /// The name and the consumer's endpoint of each queue and stream.
-    pub(crate) fn queues(&self) -> impl Iterator<Item = (&'a String, &'a String)> {
-        self.scenario.components.iter().filter_map(|(name, component)| match component {
-            Component::Queue(queue) => Some((name, &queue.to)),
-            Component::Stream(stream) => Some((name, &stream.to)),
-            _ => None,
-        })
+    pub(crate) fn queues(&self) -> impl Iterator<Item = (&'a String, &'a str)> {
+        self.scenario.brokers().map(|(name, to, _)| (name, to))
     }
 
     pub(crate) fn span(&self, path: &str) -> Option<Range<usize>> {

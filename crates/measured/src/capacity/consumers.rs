@@ -1,7 +1,5 @@
 //! Finds how many messages a consumer processes at once.
 
-use models::spec::Component;
-
 use super::Subject;
 use super::concurrency_limits::Overlap;
 use crate::base_scenario::{Base, component_path, service_path};
@@ -23,11 +21,10 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .service(subject.service)
         .and_then(|settings| settings.workers)
         .filter(|_| is_known(format!("{}.workers", service_path(&name))));
-    let prefetch = model.queues[*first].base.as_ref().and_then(|queue| match base.scenario.components.get(queue)? {
-        Component::Queue(settings) if is_known(format!("{}.prefetch", component_path(queue))) => {
-            Some(settings.prefetch)
-        }
-        _ => None,
+    let queue = model.queues[*first].base.as_ref();
+    let prefetch = queue.and_then(|queue| {
+        let prefetch = base.scenario.components.get(queue)?.properties().prefetch()?;
+        is_known(format!("{}.prefetch", component_path(queue))).then_some(prefetch)
     });
     let configured =
         workers.into_iter().chain(prefetch.filter(|prefetch| *prefetch > 0)).min().map(|limit| limit as usize);

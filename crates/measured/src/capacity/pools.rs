@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use models::spec::Component;
 use telemetry::traces::{DatabaseAction, Protocol};
 
 use super::Subject;
@@ -25,13 +24,9 @@ const SQL: [&str; 6] = ["postgres", "mysql", "mariadb", "mssql", "sql_server", "
 fn configured<'a>(base: &Base<'a>, (caller, callee): (usize, usize)) -> Option<(&'a str, usize, bool)> {
     let mut sites = base.endpoints_of(caller).iter().flat_map(|endpoint| &endpoint.sites);
     let name = sites.find_map(|site| site.pool.filter(|_| site.service == callee))?;
-    let (field, size) = match base.scenario.components.get(name)? {
-        Component::Pool(pool) => ("max", pool.max as usize),
-        Component::Lock(lock) => ("holders", lock.holders),
-        _ => return None,
-    };
-    let path = format!("{}.{field}", component_path(name));
-    Some((name, size, base.span(&path).is_none() || !base.is_unknown(&path)))
+    let limit = base.scenario.components.get(name)?.properties().application_limit()?;
+    let path = format!("{}.{}", component_path(name), limit.setting);
+    Some((name, limit.size, base.span(&path).is_none() || !base.is_unknown(&path)))
 }
 
 /// Whether the service's spans show SQL queries to `callee`, but no statement that begins or ends a transaction.

@@ -33,13 +33,16 @@ impl Writer<'_, '_> {
         {
             let (Some((size, mark)), path) = (&pool.size, component_path(&pool.name)) else { continue };
             match self.base.scenario.components.get(&pool.name) {
-                Some(Component::Pool(own)) => {
-                    patch.set(&path, "max", Item::new(size.to_string()).marked(mark));
-                    if own.min.is_some_and(|min| min as usize > *size) {
+                Some(component) => {
+                    let properties = component.properties();
+                    let setting = properties.application_limit().map_or("holders", |limit| limit.setting);
+                    patch.set(&path, setting, Item::new(size.to_string()).marked(mark));
+
+                    let min = properties.client_connections().and_then(|connections| connections.min);
+                    if min.is_some_and(|min| min as usize > *size) {
                         patch.set(&path, "min", Item::new(size.to_string()).marked(mark));
                     }
                 }
-                Some(_) => patch.set(&path, "holders", Item::new(size.to_string()).marked(mark)),
                 None => {
                     let to = Item::new(quoted(&self.model.services[*callee].name)).named("to");
                     let fields = vec![to, field("max", size, mark), field("timeout", "\"30s\"", &Mark::Guess)];
@@ -103,13 +106,12 @@ impl Writer<'_, '_> {
                 if let Some((partitions, mark)) = self.partitions(queue, &path, component) {
                     patch.set(&path, "partitions", Item::new(partitions.to_string()).marked(&mark));
                 }
-                prefetch
-                    .filter(|_| matches!(component, Component::Queue(_)))
-                    .into_iter()
-                    .for_each(|value| patch.set(&path, "prefetch", value));
+                if let Some(value) = prefetch.filter(|_| component.properties().prefetch().is_some()) {
+                    patch.set(&path, "prefetch", value);
+                }
                 None
             }
-            Some((path, component)) if prefetch.is_none() || matches!(component, Component::Stream(_)) => {
+            Some((path, component)) if prefetch.is_none() || component.properties().partitions().is_some() => {
                 let partitions = self.partitions(queue, &path, component);
                 let partitions =
                     partitions.map(|(partitions, _)| (format!("{path}.partitions"), partitions.to_string()));
@@ -133,12 +135,12 @@ impl Writer<'_, '_> {
     /// Infers a stream's partition count if the base scenario only guesses it: the count seen in spans, or else one per
     /// concurrently active consumer.
     fn partitions(&self, queue: &Queue, path: &str, component: &Component) -> Option<(usize, Mark)> {
-        let Component::Stream(stream) = component else { return None };
+        let configured = component.properties().partitions()?;
         let service = self.base.service(self.model.endpoints[queue.consumer].service);
         let busy = queue.prefetch.as_ref().map_or(1, |(each, _)| *each)
             * service.map_or(1, |settings| settings.replica_count() as usize);
         let named = queue.partitions.map(|count| (count, Mark::Measured("the consumer's spans".to_owned())));
-        let found = named.or((busy > stream.partitions as usize).then_some((busy, Mark::Guess)));
+        let found = named.or((busy > configured as usize).then_some((busy, Mark::Guess)));
         found.filter(|_| self.base.is_unknown(&format!("{path}.partitions")))
     }
 

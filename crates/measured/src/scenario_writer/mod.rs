@@ -196,12 +196,11 @@ impl Writer<'_, '_> {
             }
         }
         for component in self.base.scenario.components.values() {
-            let connect =
-                if let models::spec::Component::Pool(pool) = component { pool.connect.as_ref() } else { None };
-            connect
-                .and_then(|to| self.base.scenario.resolve(to))
-                .into_iter()
-                .for_each(|(service, index)| _ = self.refer(self.of_base(service, index)));
+            if component.properties().client_connections().is_some() {
+                for (service, index) in component.calls().iter().filter_map(|(_, to)| self.base.scenario.resolve(to)) {
+                    _ = self.refer(self.of_base(service, index));
+                }
+            }
         }
         let is_retargeted = |name: &String| self.model.queues.iter().any(|queue| queue.name == *name);
         for (_, to) in self.base.queues().filter(|(name, _)| !is_retargeted(name)) {

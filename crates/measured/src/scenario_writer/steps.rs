@@ -1,7 +1,6 @@
 //! Writes the steps of an endpoint.
 
 use gameday_spec::schema::{Step, walk};
-use models::spec::Component;
 
 use super::Writer;
 use super::ron::{Item, group, quoted};
@@ -93,7 +92,7 @@ impl<'b> Writer<'_, 'b> {
         walk("", std::slice::from_ref(step), &mut |_, step| {
             let component =
                 if let Step::Use(usage) = step { self.base.scenario.components.get(&usage.of) } else { None };
-            found |= matches!(component, Some(Component::Queue(_) | Component::Stream(_)));
+            found |= component.is_some_and(|component| component.properties().broker.is_some());
         });
         found
     }
@@ -144,7 +143,8 @@ impl<'b> Writer<'_, 'b> {
             Step::Fail(_) => has_failure = true,
             Step::Branch(_) => {}
             Step::Use(usage) => {
-                has_other |= !matches!(self.base.scenario.components.get(&usage.of), Some(Component::Lock(_)))
+                let component = self.base.scenario.components.get(&usage.of);
+                has_other |= !component.is_some_and(|component| component.properties().lends_permits());
             }
             _ => has_other = true,
         });

@@ -144,7 +144,7 @@ fn add_queue(
     let reference = model.reference(consumer);
     let of_service: Vec<_> =
         base.queues().filter(|(_, to)| base.scenario.resolve(to).is_some_and(|to| to.0 == service)).collect();
-    let is_unclaimed = |(_, to): &(&String, &String)| {
+    let is_unclaimed = |(_, to): &(&String, &str)| {
         base.scenario
             .resolve(to)
             .is_some_and(|(own, index)| Some(own) == broker && base.endpoints[own][index].is_stand_in())

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use gameday_spec::layout::{Caller, each_call};
 use gameday_spec::schema::ServiceRole;
 use gameday_syntax::tree::Item;
-use models::spec::Component;
 
 use super::Entry;
 use crate::base_scenario::Base;
@@ -76,10 +75,11 @@ pub(super) fn entries(base: &Base<'_>, model: &Model, simulation: &Simulation) -
 fn longest_wait(base: &Base<'_>, consumer: usize, runs: &[&Simulated], seconds: f64) -> Option<f64> {
     let service = base.service(consumer)?;
     let replicas = f64::from(service.replica_count());
-    let queues = base.queues().filter(|(_, to)| base.scenario.resolve(to).is_some_and(|(own, _)| own == consumer));
-    let deliveries = queues.map(|(name, _)| match &base.scenario.components[name] {
-        Component::Queue(queue) if queue.prefetch > 0 => replicas * f64::from(queue.prefetch),
-        Component::Stream(stream) => f64::from(stream.partitions),
+    let brokers = base.scenario.brokers();
+    let brokers = brokers.filter(|(_, to, _)| base.scenario.resolve(to).is_some_and(|(own, _)| own == consumer));
+    let deliveries = brokers.map(|(.., broker)| match (broker.prefetch, broker.partitions) {
+        (Some(prefetch), _) if prefetch > 0 => replicas * f64::from(prefetch),
+        (_, Some(partitions)) => f64::from(partitions),
         _ => f64::INFINITY,
     });
     let workers = service.workers.map_or(f64::INFINITY, |workers| replicas * f64::from(workers));

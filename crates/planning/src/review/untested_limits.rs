@@ -10,7 +10,6 @@ use gameday_spec::text;
 use gameday_syntax::tree::Item;
 use models::rollout::Rollout;
 use models::spec::CallPolicy;
-use models::spec::Component;
 use sim_core::Bytes;
 
 use super::shared_conditions::Candidate;
@@ -111,16 +110,19 @@ fn oversubscribed(scenario: &Scenario, has_cluster: bool) -> BTreeMap<&str, (u64
     }
     let mut servers: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for (name, replicas) in users {
-        let Some(Component::Pool(pool)) = scenario.components.get(name) else { continue };
-        let server = split_reference(&pool.to).0;
+        let Some(component) = scenario.components.get(name) else { continue };
+        let Some((to, limit)) = component.connects_to().zip(component.properties().application_limit()) else {
+            continue;
+        };
+        let server = split_reference(to).0;
         let accepted = scenario
             .services
             .get(server)
             .and_then(|own| Some(u64::from(own.connections?) * u64::from(own.replica_count())));
-        let copies = if pool.shared { 1 } else { replicas };
+        let copies = if limit.is_shared { 1 } else { replicas };
         accepted
             .into_iter()
-            .for_each(|accepted| servers.entry(server).or_insert((0, accepted)).0 += copies * u64::from(pool.max));
+            .for_each(|accepted| servers.entry(server).or_insert((0, accepted)).0 += copies * limit.size as u64);
     }
     servers.retain(|_, (opened, accepted)| opened > accepted);
     servers

@@ -4,7 +4,6 @@ use gameday_spec::schema::{Scenario, Service};
 use gameday_spec::text::key;
 use models::scale::hpa;
 use models::spec::Autoscaler;
-use models::spec::Component;
 
 use crate::bottleneck::RELIEF;
 use crate::results::Change;
@@ -62,11 +61,11 @@ impl Knobs {
             }
         }
         for (name, component) in &scenario.components {
-            let (field, size) = match component {
-                Component::Pool(pool) => ("max", pool.max),
-                Component::PgBouncer(pool) => ("max", pool.max),
-                Component::Stream(stream) => ("partitions", stream.partitions),
-                _ => continue,
+            let properties = component.properties();
+            let (field, size) = match (properties.pool_limit(), properties.partitions()) {
+                (Some(limit), _) => (limit.setting, limit.size as u32),
+                (None, Some(partitions)) => ("partitions", partitions),
+                (None, None) => continue,
             };
             knobs.add(name, format!("components.{}.{field}", key(name)), Kind::Slots, size, size);
         }

@@ -6,14 +6,12 @@
 use std::ops::Range;
 
 use gameday_spec::layout::Caller;
-use models::component::database::replication::Replication;
 use models::consensus::ConsensusGroupId;
 use models::requests::attribution::{Kind, Part};
 use models::requests::plan::SiteId;
 use models::rollout::Rollout;
 use models::self_healing::{self, Affected, Incident};
 use models::service::ServiceId;
-use models::spec::Component;
 use models::world::Gauge;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::{Cause, Evidence};
@@ -145,8 +143,7 @@ impl Analysis<'_> {
         let scenario = self.layout.scenario;
         let at = Part::Service(id);
         let has_primary = scenario.components.iter().any(|(name, component)| {
-            matches!(component, Component::Database(data) if matches!(data.replication, Replication::Leader(_)))
-                && scenario.keeps(self.service(id), name)
+            component.properties().primary().is_some() && scenario.keeps(self.service(id), name)
         });
         let first = self.first_step_with(id, |states| states.leaderless).filter(|_| has_primary)?;
         let mut elections = self.measure.cluster.elected.0.iter();

@@ -6,7 +6,6 @@ use models::metric_spec;
 use models::requests::attribution::{Mechanism, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
-use models::spec::Component;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::{CHANGED, DROP_POINTS_MIN, change};
@@ -76,7 +75,7 @@ impl Analysis<'_> {
 
     /// Returns a cause if entries of the cache expired as the problem began, and did so only rarely before.
     fn expiry(&self, id: ComponentId) -> Option<Cause> {
-        let Component::Cache(cache) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
+        let cache = self.properties_of(id).cache?;
         let times = self.measure.cluster.mechanisms.get(&Mechanism::ExpiredEntry(id))?;
         let from = self.time(self.lead_up(self.onset).start);
         let earlier = times.partition_point(|at| at.as_secs_f64() < from);
@@ -89,7 +88,7 @@ impl Analysis<'_> {
 
         let at = Part::Component(id);
         let mut evidence = vec![Evidence::Seen(format!("`ttl` is {}", cache.ttl?))];
-        if cache.coalesce.is_none() {
+        if !cache.coalesces {
             evidence
                 .push(Evidence::Seen("`coalesce` is not set, so each request that misses loads the entry".to_owned()));
         }
@@ -111,7 +110,7 @@ impl Analysis<'_> {
 
     /// Says whether a cache misses because it is full. `None` for another component.
     pub(super) fn low_hit_ratio(&self, id: ComponentId) -> Option<Cause> {
-        let Component::Cache(_) = self.layout.scenario.components[usize::from(id.0)] else { return None };
+        self.properties_of(id).cache?;
         let at = Part::Component(id);
         let cache = name(self.layout, at);
         let hits = Some(self.mean_of(self.hit_ratio(id)?)).filter(|hits| hits.is_finite())?;
@@ -142,7 +141,7 @@ impl Analysis<'_> {
         let each = sites.iter().flat_map(|site| {
             self.components_around(*site).iter().map(move |id| (*id, self.calls(&[*site], &self.during) / all))
         });
-        ranked(each.filter(|(id, _)| matches!(self.layout.scenario.components[usize::from(id.0)], Component::Cache(_))))
+        ranked(each.filter(|(id, _)| self.properties_of(*id).cache.is_some()))
     }
 
     fn hit_ratio(&self, id: ComponentId) -> Option<&ReadingMeter> {

@@ -9,7 +9,6 @@ use models::requests::attribution::{Held, Kind, Part};
 use models::requests::plan::SiteId;
 use models::scale::Limits;
 use models::service::ServiceId;
-use models::spec::Component;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
@@ -88,14 +87,10 @@ impl<'a> Analysis<'a> {
 
     /// Reports the size of a pool or lock as evidence, if enough of it was in use for the size to matter.
     pub(super) fn size_limit(&self, id: ComponentId) -> Option<Evidence> {
-        let (size, is_shared) = match &self.layout.scenario.components[usize::from(id.0)] {
-            Component::Pool(pool) => (pool.max as usize, pool.shared),
-            Component::PgBouncer(bouncer) => (bouncer.pool_size() as usize, bouncer.shared),
-            Component::Lock(lock) => (lock.holders, lock.shared),
-            _ => return None,
-        };
+        let limit = self.properties_of(id).holders?;
+        let size = limit.effective_size;
         let held: f64 = self.holders(Held::Place(Part::Component(id))).map(|(_, count)| count).sum();
-        let each = if is_shared { "" } else { " per replica" };
+        let each = if limit.is_shared { "" } else { " per replica" };
         let is_reached = held >= LIKELY * (size * self.during.len()) as f64;
         is_reached.then(|| Evidence::Seen(format!("its size is {size}{each}")))
     }

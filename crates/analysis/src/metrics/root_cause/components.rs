@@ -10,7 +10,7 @@ use models::component::ComponentId;
 use models::metric_spec;
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
-use models::spec::Component;
+use models::spec::ComponentProperties;
 use models::world::Gauge;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::Evidence;
@@ -26,6 +26,10 @@ use crate::metrics::mean;
 const IN_TRANSIT_FACTOR: f64 = 2.0;
 
 impl Analysis<'_> {
+    pub(super) fn properties_of(&self, id: ComponentId) -> ComponentProperties {
+        self.layout.scenario.components[usize::from(id.0)].properties()
+    }
+
     /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
         let is_wait = kind == Kind::Wait;
@@ -41,41 +45,46 @@ impl Analysis<'_> {
         if self.explain_deadlock(chain, id) || server.is_some_and(|to| self.explain_connecting(chain, id, to)) {
             return;
         }
+
+        let properties = component.properties();
         let users = self.users_of(id);
+        if properties.data.is_some() {
+            _ = users.iter().any(|host| self.explain_no_primary(chain, *host));
+            return;
+        }
+        if component.group().is_some() && self.explain_store(chain, id) {
+            return;
+        }
+
         let inside = self.sites_inside(id);
-        let sites = match component {
-            Component::Batcher(_) | Component::Llm(_) if inside.is_empty() => {
-                let slow = users.iter().find(|user| self.replicas(**user, |states| states.slow) >= REPLICA_PRESENT);
-                if slow.is_some_and(|user| self.extend_at(chain, Kind::SlowServer, Part::Service(*user))) {
-                    return;
-                }
-                self.explain_kv_cache(chain, id);
-                users.iter().flat_map(|user| self.sites_to(*user)).collect()
-            }
-            Component::Pool(_) | Component::PgBouncer(_) | Component::Lock(_) | Component::Batcher(_) => {
-                // Explain rejected requests in the same way as waiting ones: find what delays the requests that hold
-                // the resource.
-                let holder = self.kept_by(Held::Place(Part::Component(id)));
-                let holder = holder.filter(|link| kind == Kind::Rejected && link.cause.kind != Kind::LongWork);
-                let callees: Vec<ServiceId> = inside.iter().map(|site| self.callee(*site)).collect();
-                if holder.is_some_and(|link| self.extend(chain, link))
-                    || (self.slower(&self.reached_from(&callees), None))
-                        .is_some_and(|(slower, cause)| chain.push(cause, Part::Service(slower)))
-                    || self.explain_cold_cache(chain, &inside)
-                {
-                    return;
-                }
-                users.iter().flat_map(|user| self.sites_to(*user)).collect()
-            }
-            Component::Store(_) if self.explain_store(chain, id) => return,
-            Component::Database(_) => {
-                _ = users.iter().any(|host| self.explain_no_primary(chain, *host));
+        let batches_calls = properties.inference.is_some_and(|inference| inference.batches_calls);
+        let sites = if properties.inference.is_some() && inside.is_empty() {
+            let slow = users.iter().find(|user| self.replicas(**user, |states| states.slow) >= REPLICA_PRESENT);
+            if slow.is_some_and(|user| self.extend_at(chain, Kind::SlowServer, Part::Service(*user))) {
                 return;
             }
-            _ => Vec::new(),
+            self.explain_kv_cache(chain, id);
+            users.iter().flat_map(|user| self.sites_to(*user)).collect()
+        } else if properties.holders.is_some() || batches_calls {
+            // Explain rejected requests in the same way as waiting ones: find what delays the requests that hold the
+            // resource.
+            let holder = self.kept_by(Held::Place(Part::Component(id)));
+            let holder = holder.filter(|link| kind == Kind::Rejected && link.cause.kind != Kind::LongWork);
+            let callees: Vec<ServiceId> = inside.iter().map(|site| self.callee(*site)).collect();
+            if holder.is_some_and(|link| self.extend(chain, link))
+                || (self.slower(&self.reached_from(&callees), None))
+                    .is_some_and(|(slower, cause)| chain.push(cause, Part::Service(slower)))
+                || self.explain_cold_cache(chain, &inside)
+            {
+                return;
+            }
+            users.iter().flat_map(|user| self.sites_to(*user)).collect()
+        } else {
+            Vec::new()
         };
+
         let has_more_load = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
-        if !has_more_load && matches!(component, Component::Lock(_)) {
+        if !has_more_load && properties.lends_permits() {
             self.explain_round_trips(chain, id);
         }
     }

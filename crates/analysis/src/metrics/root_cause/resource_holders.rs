@@ -9,7 +9,6 @@ use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::requests::attribution::Part;
 use models::service::ServiceId;
-use models::spec::Component;
 use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;
@@ -82,14 +81,15 @@ impl Analysis<'_> {
     pub(super) fn explain_multiplied_pools(&self, chain: &mut Chain, server: ServiceId) -> bool {
         let Some(limit) = self.service(server).connections else { return false };
         let multiplied = |(id, _): (ComponentId, f64)| {
-            let Component::Pool(pool) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
-            let mut scaled = self.topology.users_of(id).iter().filter(|_| !pool.shared);
+            let properties = self.properties_of(id);
+            let pool = properties.client_connections().and(properties.holders)?;
+            let mut scaled = self.topology.users_of(id).iter().filter(|_| !pool.is_shared);
             let user = *scaled.find(|user| self.layout.scenario.is_scaled(self.service(**user)))?;
             let (before, peak) = replica_rise(self.measure, user, &self.during)?;
             let at = Part::Service(user);
             let claim = format!("the autoscaler of {} multiplies its connection pool", name(self.layout, at));
-            let sum = format!("{peak:.0} pods with {} connections each exceed the limit of {limit}", pool.max);
-            let exceeds = |pods: f64| pods * f64::from(pool.max) > f64::from(limit);
+            let sum = format!("{peak:.0} pods with {} connections each exceed the limit of {limit}", pool.size);
+            let exceeds = |pods: f64| pods * pool.size as f64 > f64::from(limit);
             (exceeds(peak) && !exceeds(before))
                 .then(|| (self.finding("pool size", at, claim, vec![Evidence::Seen(sum)]), at))
         };

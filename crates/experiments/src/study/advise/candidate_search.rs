@@ -7,7 +7,6 @@
 use std::io;
 
 use gameday_spec::text::key;
-use models::spec::Component;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 
@@ -265,7 +264,7 @@ impl<'a> CandidateSearch<'a> {
             .base()
             .components
             .iter()
-            .filter(|(_, component)| matches!(component, Component::Ledger(_)));
+            .filter(|(_, component)| component.properties().deduplicates.is_some());
         let paths: Vec<String> = ledgers.map(|(name, _)| format!("components.{}.", key(name))).collect();
         let is_of_ledger =
             |at: &usize| paths.iter().any(|path| self.offers.all[*at].change.settings[0].starts_with(path));

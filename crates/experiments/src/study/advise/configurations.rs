@@ -138,7 +138,7 @@ impl Differences {
         let mut leaking =
             base.releases.iter().filter(|release| release.version.leak.is_some()).map(|release| &release.service);
         let more_cores = services().filter(|(_, old, new)| cores(new) > 1.001 * cores(old));
-        let is_idempotent = |component: &&Component| matches!(component, Component::Ledger(ledger) if ledger.once);
+        let is_idempotent = |component: &&Component| component.properties().deduplicates == Some(true);
         Differences {
             new_strategies: base.releases.iter().enumerate().map(has_new_strategy).collect(),
             postponed_leak: leaking.find(|name| limit(changed, name) > limit(base, name)).cloned(),

@@ -4,7 +4,6 @@ use gameday_spec::layout::Caller;
 use models::component::ComponentId;
 use models::requests::attribution::{Part, Repeat};
 use models::requests::plan::SiteId;
-use models::spec::Component;
 use sim_core::root_cause::Evidence;
 
 use super::{Chain, RISEN};
@@ -39,7 +38,7 @@ impl Analysis<'_> {
         let mut periods = IN_FLIGHT.iter().map(|seconds| self.looking_back(*seconds));
         let recent = periods.find(is_enough).unwrap_or_else(|| self.clone());
         let sources = recent.repeat_sources(&sites);
-        let no_keys = matches!(settings, Component::Ledger(ledger) if !ledger.once);
+        let no_keys = settings.properties().deduplicates == Some(false);
         let symptom = self
             .found("repeated operation", Part::Component(id), format!("{at} runs operations again"))
             .with(no_keys.then(|| Evidence::Seen("it has no idempotency keys".to_owned())));
