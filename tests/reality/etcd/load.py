@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from members import CLIENT_PORT, Cluster
-from network import client_address
+from rig.network import direct_address
 from schedules import Schedule
 
 WRITES_PER_SECOND = 20
@@ -31,7 +31,7 @@ async def put(member: int, key: str) -> str | None:
     """Writes a key, and returns the error if that fails."""
     encoded = base64.b64encode(key.encode()).decode()
     body = json.dumps({"key": encoded, "value": encoded})
-    address = client_address(member)
+    address = direct_address(member)
     request = f"POST /v3/kv/put HTTP/1.0\r\nHost: {address}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
     try:
         reader, writer = await asyncio.open_connection(address, CLIENT_PORT)

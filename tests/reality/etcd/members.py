@@ -7,7 +7,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from network import client_address, namespace, peer_address
+from rig.network import direct_address, namespace, peer_address
 
 CLIENT_PORT = 2379
 
@@ -29,7 +29,7 @@ class Cluster:
 
     def spawn(self, member: int) -> None:
         name = namespace(member)
-        client_url = f"http://{client_address(member)}:{CLIENT_PORT}"
+        client_url = f"http://{direct_address(member)}:{CLIENT_PORT}"
         peers = ",".join(f"{namespace(peer)}={peer_url(peer)}" for peer in self.members)
         command = ["ip", "netns", "exec", name, "etcd", "--pre-vote", f"--name={name}"]
         command += [f"--data-dir={self.folder / name}", f"--initial-cluster={peers}"]
@@ -44,7 +44,7 @@ class Cluster:
         while member not in self.running:
             self.check_alive()
             try:
-                _, writer = await asyncio.open_connection(client_address(member), CLIENT_PORT)
+                _, writer = await asyncio.open_connection(direct_address(member), CLIENT_PORT)
             except ConnectionRefusedError:
                 await asyncio.sleep(0.02)
             else:

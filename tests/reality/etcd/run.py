@@ -1,27 +1,26 @@
-"""One run of the schedule on standard input. Prints its results as JSON.
-
-record.py starts this as the first process of new PID, mount and network namespaces. However it ends, the kernel then
-removes every process, device and file that it created.
-"""
+"""One run of the schedule on standard input. Prints its results as JSON. record.py starts it."""
 
 import asyncio
 import json
-import os
 import random
 import signal
-import subprocess
 import sys
 import time
-from pathlib import Path
 
 import load
 from members import Cluster
-from network import Router
+from rig import isolation
+from rig.network import LinkFault, Router
 from schedules import Fault, Schedule, parse
 
 SETTLE_SECONDS = 3
-# `ip netns` keeps its names here, so one private tmpfs holds both them and etcd's data.
-STATE = Path("/run")
+
+
+def link_fault(fault: Fault, targets: list[int], members: list[int]) -> LinkFault:
+    outgoing = {(target, member) for target in targets for member in members}
+    incoming = {(member, target) for target, member in outgoing}
+    links = {"from": outgoing, "to": incoming, "both": outgoing | incoming}[fault.direction]
+    return LinkFault(links, 1 if fault.kind == "cut" else fault.loss, fault.delay_ms)
 
 
 async def inject(fault: Fault, cluster: Cluster, router: Router, start: float) -> None:
@@ -42,14 +41,12 @@ async def inject(fault: Fault, cluster: Cluster, router: Router, start: float) -
         for process in processes:
             process.send_signal(signal.SIGCONT)
     else:
-        router.faults.append((fault, targets))
-        await asyncio.sleep(end - time.monotonic())
-        router.faults.remove((fault, targets))
+        await router.apply(link_fault(fault, targets, cluster.members), end - time.monotonic())
 
 
 async def run(schedule: Schedule, repetition: int) -> dict[str, object]:
     router = Router(schedule.members, random.Random(f"loss {schedule.seed} {repetition}"))
-    cluster = Cluster(schedule.members, STATE)
+    cluster = Cluster(schedule.members, isolation.STATE)
     await asyncio.gather(*map(cluster.start, cluster.members))
     for member in cluster.members:
         if error := await load.put(member, "ready"):
@@ -72,7 +69,5 @@ async def run(schedule: Schedule, repetition: int) -> dict[str, object]:
 
 
 if __name__ == "__main__":
-    if os.getpid() != 1:
-        sys.exit("run.py needs namespaces of its own: use record.py")
-    subprocess.run(["mount", "--no-mtab", "-t", "tmpfs", "tmpfs", STATE], check=True)
+    isolation.enter()
     print(json.dumps(asyncio.run(run(parse(sys.stdin.read()), int(sys.argv[1])))))

@@ -6,6 +6,8 @@ import sys
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from rig.faults import BaseFault, check_choice
+
 KINDS = ("loss", "delay", "cut", "pause", "kill")
 TARGETS = ("leader", "follower", "all")
 DIRECTIONS = ("both", "to", "from")
@@ -13,12 +15,7 @@ EPISODES = ("loss", "delay", "short cuts", "long cut", "one-way cut", "pause", "
 
 
 @dataclass(frozen=True)
-class Fault:
-    kind: str
-    # A role is resolved when the fault starts. The fault then stays on that member.
-    target: str
-    start_seconds: float
-    seconds: float
+class Fault(BaseFault):
     # Selects the packets to the target, from it, or both. A fault acts at most once on a packet.
     direction: str = "both"
     # The probability that a fault of the kind "loss" drops a packet.
@@ -27,10 +24,9 @@ class Fault:
     delay_ms: float = 0
 
     def __post_init__(self) -> None:
-        for value, choices in ((self.kind, KINDS), (self.target, TARGETS), (self.direction, DIRECTIONS)):
-            if value not in choices:
-                raise ValueError(f"{value!r} is not one of {', '.join(choices)}")
-        if self.start_seconds < 0 or self.seconds <= 0 or self.delay_ms < 0 or not 0 <= self.loss <= 1:
+        self.check(KINDS, TARGETS)
+        check_choice(self.direction, DIRECTIONS)
+        if self.seconds == 0 or self.delay_ms < 0 or not 0 <= self.loss <= 1:
             raise ValueError(f"a value is out of range in {self}")
         if (self.kind == "loss") != (self.loss > 0) or (self.kind == "delay") != (self.delay_ms > 0):
             raise ValueError(f"loss and delay_ms must be set for their own kind, and only for it: {self}")

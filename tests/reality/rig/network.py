@@ -1,7 +1,7 @@
 """A network namespace for each member, and a router that drops and delays the IP packets between them.
 
-Peer traffic leaves through a TUN device, so the sender's kernel does not learn of a drop. Client traffic has a veth
-pair of its own, which no fault reaches.
+Peer traffic leaves through a TUN device, so the sender's kernel does not learn of a drop. Each member also has a veth
+pair to the rig, which no fault reaches.
 """
 
 import asyncio
@@ -11,8 +11,7 @@ import random
 import socket
 import struct
 import subprocess
-
-from schedules import Fault
+from dataclasses import dataclass
 
 TUNSETIFF = 0x400454CA
 IFF_TUN = 0x0001
@@ -31,7 +30,7 @@ def peer_address(member: int) -> str:
     return f"10.0.0.{member + 1}"
 
 
-def client_address(member: int) -> str:
+def direct_address(member: int) -> str:
     return f"10.1.{member}.2"
 
 
@@ -45,11 +44,11 @@ def create_host(member: int) -> int:
     ip(f"netns add {host}")
     ip(f"-n {host} link set lo up")
 
-    ip(f"link add {host} type veth peer name clients netns {host}")
+    ip(f"link add {host} type veth peer name direct netns {host}")
     ip(f"address add 10.1.{member}.1/24 dev {host}")
     ip(f"link set {host} up")
-    ip(f"-n {host} address add {client_address(member)}/24 dev clients")
-    ip(f"-n {host} link set clients up")
+    ip(f"-n {host} address add {direct_address(member)}/24 dev direct")
+    ip(f"-n {host} link set direct up")
 
     device = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"members", IFF_TUN | IFF_NO_PI))
@@ -60,11 +59,19 @@ def create_host(member: int) -> int:
     return device
 
 
+@dataclass(frozen=True)
+class LinkFault:
+    # The pairs of a sender and a receiver whose packets it acts on.
+    links: set[tuple[int, int]]
+    # The probability that it drops a packet, which is 1 for a cut.
+    loss: float = 1
+    delay_ms: float = 0
+
+
 class Router:
     def __init__(self, members: int, rng: random.Random) -> None:
         self.rng = rng
-        # Each active fault, with the members that it targets.
-        self.faults: list[tuple[Fault, list[int]]] = []
+        self.faults: list[LinkFault] = []
         self.routes = {socket.inet_aton(peer_address(member)): member for member in range(members)}
         self.devices = [create_host(member) for member in range(members)]
         for member, device in enumerate(self.devices):
@@ -77,11 +84,9 @@ class Router:
             return
 
         delay_ms = 0.0
-        for fault, targets in self.faults:
-            outgoing = sender in targets and fault.direction != "to"
-            incoming = receiver in targets and fault.direction != "from"
-            if outgoing or incoming:
-                if fault.kind == "cut" or self.rng.random() < fault.loss:
+        for fault in self.faults:
+            if (sender, receiver) in fault.links:
+                if fault.loss == 1 or self.rng.random() < fault.loss:
                     return
                 delay_ms += fault.delay_ms
 
@@ -89,3 +94,8 @@ class Router:
             asyncio.get_running_loop().call_later(delay_ms / 1000, os.write, self.devices[receiver], packet)
         else:
             os.write(self.devices[receiver], packet)
+
+    async def apply(self, fault: LinkFault, seconds: float) -> None:
+        self.faults.append(fault)
+        await asyncio.sleep(seconds)
+        self.faults.remove(fault)
