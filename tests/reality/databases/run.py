@@ -27,6 +27,7 @@ SETTLE_SECONDS = 2
 
 async def final_primary(system: System) -> int:
     """Waits until the same member has been the only primary for a while."""
+    found: list[int] = []
 
     async def primaries() -> list[int]:
         answers = await asyncio.gather(*map(system.is_primary, system.members), return_exceptions=True)
@@ -38,7 +39,6 @@ async def final_primary(system: System) -> int:
         await asyncio.sleep(SETTLE_SECONDS)
         return len(found) == 1 and found == await primaries()
 
-    found: list[int] = []
     await system.wait_until(has_settled)
     return found[0]
 
