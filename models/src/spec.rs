@@ -3,6 +3,7 @@
 
 pub use gameday_algorithms::spec::*;
 
+pub use crate::chaos::database_roles::Role;
 pub use crate::chaos::directed_faults::{Aim, Candidate};
 pub use crate::chaos::draws::{Draws, VictimKind};
 pub use crate::chaos::faults::Disruption;
@@ -16,6 +17,13 @@ pub use crate::chaos::schedule::nemesis::NemesisSchedule;
 pub use crate::chaos::schedule::{On, Schedule};
 pub use crate::chaos::trigger::{MetricLimit, Trigger};
 pub use crate::cluster::system_status::SystemStatus;
+pub use crate::component::database::failover::clients::Clients;
+pub use crate::component::database::failover::fencing::Fencing;
+pub use crate::component::database::failover::kinds::Failover;
+pub use crate::component::database::failover::sentinel::Sentinel;
+pub use crate::component::database::replication::kinds::Replication;
+pub use crate::component::database::replication::leader::Leader;
+pub use crate::component::database::settings::Database;
 pub use crate::component::kinds::Component;
 pub use crate::component::pool::client_side::Pool;
 pub use crate::component::properties::{

@@ -70,6 +70,8 @@ pub(crate) enum Due {
     /// Tells a model server component how many ML models, including its own, time-share a replica's GPUs. A count of 0
     /// means that its model was unloaded from that replica.
     ShareGpus(ComponentId, ReplicaId, u32),
+    /// Closes the connections to a replica that keeps running.
+    Disconnect(ReplicaId),
     /// Sends a mirrored request to the version under test.
     Mirror(CallId),
     /// Reconciles a rollout after a change.
@@ -305,6 +307,7 @@ impl World {
             Due::Joined(task, step, site, answer) => self.joined(cx, task, step, site, answer),
             Due::Resume(task, answer) => self.resume_task(cx, task, answer),
             Due::NotifyComponents(replica, event) => self.notify_components(cx, replica, event),
+            Due::Disconnect(replica) => self.disconnect(cx, replica),
             Due::ShareGpus(model, replica, models) => {
                 self.with_component(cx, model, |component, env| component.take_turns(env, replica, models));
             }

@@ -160,8 +160,8 @@ fn caveats(results: &Results) -> Vec<(&'static str, String)> {
         }
 
         // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
-        // conditions that calibration has validated.
-        let label = if path == "calibration" { "Note" } else { WARNING };
+        // conditions that calibration has validated. A `fencing` row repeats what the scenario's failover means.
+        let label = if matches!(path, "calibration" | "fencing") { "Note" } else { WARNING };
         let help = if help.is_empty() { String::new() } else { format!(" {}.", format::capitalised(help)) };
         caveats.push((label, format!("{message}.{help}")));
     }

@@ -120,6 +120,10 @@ pub const LEADERLESS_MAX: &str = "leaderless.max";
 
 // Component metrics.
 
+/// The number of times that another replica became the leader of a database's shard.
+pub const FAILOVERS: &str = "failovers";
+/// The time for which a former leader of a database accepted writes beside its successor.
+pub const TWO_PRIMARIES: &str = "two_primaries";
 /// Acknowledged writes that were lost.
 pub const LOST: &str = "lost";
 /// Database records that were destroyed, by disk loss or operator error, and are in no backup.

@@ -478,6 +478,16 @@ pub const SHORT_SCENARIOS: &[(&str, &[&str])] = &[
         ],
     ),
     ("token-refresh", &["duration=40s", "replications=2", r#"faults[0].when=At("10s")"#, "faults[0].lasts=20s"]),
+    (
+        "two-primaries",
+        &[
+            "duration=60s",
+            "replications=2",
+            r#"faults[0].when=At("10s")"#,
+            "faults[0].lasts=10s",
+            r#"faults[1].when=At("40s")"#,
+        ],
+    ),
     ("vector-search", &["duration=30s", "replications=2", r#"faults[0].when=At("10s")"#, "faults[0].lasts=10s"]),
     ("waiting-room", &["duration=90s", "replications=2"]),
     ("worldcup98", &["duration=20s", "workloads.visitors.arrivals.from=45h40min", "replications=2"]),

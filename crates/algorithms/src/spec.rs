@@ -9,4 +9,4 @@ pub use crate::scale::metric_source::{CountedMessages, MetricFallback, MetricSou
 pub use crate::scale::queue_length::QueueLength;
 pub use crate::script::settings::ScriptedOrder;
 pub use crate::traffic::kinds::Arrivals;
-pub use crate::traffic::visit::{JourneyStep, OnError, Visit};
+pub use crate::traffic::visit::{JourneyStep, OnError, StepKey, Visit};

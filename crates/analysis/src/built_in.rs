@@ -24,13 +24,14 @@ pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "retry-storm" "retry-storm-survives" "rolling-loses-requests" "rolling-members" "rolling-zero-downtime"
     "rollout-scales-hpa" "scripted-autoscaler" "self-healing" "shadow-that-hurts" "slow-dependency" "slow-start-hpa"
     "small-model-first" "snapshot-loop" "sold-out" "split-brain" "spot-reclaim" "staging" "stuck-stateful-set"
-    "tail-hedging" "ten-million-users" "tight-liveness" "token-refresh" "vector-search" "waiting-room" "worldcup98"
-    "worldcup98-autoscaled" "zone-outage"
+    "tail-hedging" "ten-million-users" "tight-liveness" "token-refresh" "two-primaries" "vector-search" "waiting-room"
+    "worldcup98" "worldcup98-autoscaled" "zone-outage"
 };
 
 /// The path and text of each built-in study. No scenario has the name of one.
 static STUDIES: &[(&str, &str)] = embed! { ".ron":
-    "studies/autoscalers" "studies/load-balancers" "studies/raft-settings" "studies/retry-policies" "studies/rollouts"
+    "studies/autoscalers" "studies/failovers" "studies/load-balancers" "studies/raft-settings" "studies/retry-policies"
+    "studies/rollouts"
 };
 
 /// The path and text of each data file that the library's scenarios use.

@@ -1,4 +1,4 @@
-//! Resolves the names of nodes and zones in the targets of faults and actions, as in `target: (node: "worker-1")`.
+//! Resolves the names of nodes, zones and databases in the targets of faults and actions, as in `target: (node: "worker-1")`.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use crate::text::{Code, Problem, Suggestion};
 /// Replaces each name in a target with its number. A fault or action that has no `name` of its own keeps those names in
 /// its title. Returns a problem for each name that is unknown.
 pub fn resolve(scenario: &mut Scenario) -> Vec<Problem> {
+    select_hosts(scenario);
     if !scenario.injections().any(|injection| has_name(injection.target) || has_name(injection.from)) {
         return Vec::new();
     }
@@ -31,6 +32,26 @@ pub fn resolve(scenario: &mut Scenario) -> Vec<Problem> {
         }
     }
     resolver.problems
+}
+
+/// Replaces each target that names a database with the service that hosts it.
+fn select_hosts(scenario: &mut Scenario) {
+    let mut hosts = BTreeMap::new();
+    for injection in scenario.injections() {
+        for name in injection.target.component.iter().chain(&injection.from.component) {
+            let host = scenario.services.iter().find(|(_, service)| scenario.keeps(service, name));
+            hosts.extend(host.map(|(service, _)| (name.clone(), service.clone())));
+        }
+    }
+
+    let of_faults = scenario.faults.iter_mut().flat_map(|fault| [&mut fault.target, &mut fault.from]);
+    for target in of_faults.chain(scenario.actions.iter_mut().map(|action| &mut action.target)) {
+        let host = target.component.as_ref().and_then(|name| hosts.get(name));
+        if let Some(host) = host.filter(|host| target.service.as_ref().is_none_or(|service| service == *host)) {
+            target.service = Some(host.clone());
+            target.component = None;
+        }
+    }
 }
 
 fn has_name(target: &Target) -> bool {

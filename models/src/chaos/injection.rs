@@ -270,7 +270,9 @@ impl World {
             target = Target { count: Some(u32::MAX), share: None, ..target };
         }
         let is_eligible = |victim| named.is_none_or(|named| named.victims.contains(&victim));
-        let from = fault.from.clone();
+        let mut from = fault.from.clone();
+        let has_sender = self.choose_sending_pod(id, &mut from, &mut rng);
+        let in_role = if has_sender { self.pods_in_role(id, &target) } else { Some(Vec::new()) };
         let chance = fault.schedule.chance();
         let mut pods = Vec::new();
         let mut nodes = Vec::new();
@@ -306,7 +308,7 @@ impl World {
                     members = self
                         .members_in(&Vec::from_iter(self.hosting_places(&target).into_iter().map(|(_, zone)| zone)));
                 }
-                let mut running = self.cluster.pods_in(&target);
+                let mut running = in_role.unwrap_or_else(|| self.cluster.pods_in(&target));
                 running.retain(|pod| is_eligible(VictimId::Pod(*pod)));
                 pods = target.draw(running.clone(), chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
                 self.note_draw(id, &running, &pods, |world, pod| world.kinds_of_pod(cx.now, pod));
@@ -317,6 +319,9 @@ impl World {
                 let down = !target.is_drawn() && chance.is_none();
                 let mut matching = self.cluster.nodes_in(&target, down);
                 matching.retain(|node| is_eligible(VictimId::Node(*node)));
+                if let Some(pods) = in_role {
+                    matching.retain(|node| pods.iter().any(|pod| self.cluster[*pod].node == Some(*node)));
+                }
                 nodes = target.draw(matching.clone(), chance, |node| self.cluster.identity_of_node(node), &mut rng);
                 self.note_draw(id, &matching, &nodes, |world, node| world.kinds_of_node(cx.now, node));
                 if target.is_place() && chance.is_none() && (target.region.is_some() || target.zone.is_some()) {

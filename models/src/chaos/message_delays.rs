@@ -47,6 +47,13 @@ impl MessageDelays<'_> {
         Some(total)
     }
 
+    /// The most bytes per second that the rules let through in one direction, if any sets a limit.
+    pub(crate) fn bandwidth(&self, from: Side, to: Side) -> Option<u64> {
+        let rules = self.links.rules().iter();
+        let between = rules.filter(|rule| rule.direction(from, to, self.servers, self.cluster).is_some());
+        between.filter_map(|rule| rule.bandwidth()).min()
+    }
+
     /// Draws how much longer than usual some round trips take. `SimDuration::MAX` if they do not complete.
     pub(crate) fn round_trips(&self, count: u32, client: Side, server: Side, rng: RequestRng) -> SimDuration {
         self.exchange(std::iter::repeat_n(SimDuration::ZERO, count as usize), client, server, rng)

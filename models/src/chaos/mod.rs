@@ -18,6 +18,7 @@
 //! Not modelled: faults inside parts that the simulator does not represent, such as the contents of disks and caches.
 
 mod component_hosts;
+pub(crate) mod database_roles;
 pub(crate) mod directed_faults;
 pub(crate) mod draws;
 mod elected_victims;
@@ -408,6 +409,8 @@ pub(crate) struct Chaos {
     /// The distribution and the random stream of each fault whose duration varies.
     durations: BTreeMap<FaultId, (Sampler, Rng)>,
     sender_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
+    /// The roles in a database that a fault's `target` and `from` ask for.
+    roles: BTreeMap<FaultId, [database_roles::Role; 2]>,
     /// The faults that also affect the pods that start later.
     on_new_pods: BTreeSet<FaultId>,
     /// The active network fault rules.

@@ -90,6 +90,11 @@ pub(crate) struct Links {
 }
 
 impl Rule {
+    /// The bytes per second that the rule lets through, if it limits them.
+    pub(super) fn bandwidth(&self) -> Option<u64> {
+        if let Disturbance::Bandwidth { link, .. } = &self.disturbance { Some(link.per_second.count()) } else { None }
+    }
+
     /// Whether a message from `from` to `to` matches the rule in its forward direction.
     fn is_between(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let is_on_path = match (from, to) {

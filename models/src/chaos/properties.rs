@@ -23,7 +23,7 @@ pub struct Properties {
     pub affects_containers: bool,
     /// Whether `new_pods` can extend the fault to the pods that start later.
     pub extends_to_new_pods: bool,
-    /// Set if the fault is instantaneous for pods, but `lasts` is the time that another target needs to restart.
+    /// Set if `lasts` is the time that the target needs to restart. Pods have no default, and others this one.
     pub default_restart: Option<SimDuration>,
     /// Whether it evicts pods, subject to their disruption budgets.
     pub evicts_pods: bool,
@@ -113,6 +113,8 @@ pub enum Prerequisite {
     Requests,
     /// A workload or service calls the target, on a new connection.
     NewCalls,
+    /// The target hosts a database with a single leader.
+    Primary,
     /// The API server has a limited capacity.
     ApiCapacity,
 }

@@ -221,6 +221,14 @@ impl World {
         self.kill(cx, pod, container);
     }
 
+    /// Makes a container that has just crashed restart after `delay`, if it restarts at all.
+    pub(crate) fn postpone_restart(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, delay: SimDuration) {
+        let is_kept = self.cluster.pod(pod).is_some_and(|record| record.deleting.is_none());
+        if is_kept && !(container == MAIN && self.cluster.stays_down(pod)) {
+            self.cluster.schedule_container(cx, pod, container, delay, PodEvent::Start);
+        }
+    }
+
     /// Ends a container. It restarts after its backoff, unless the pod is being deleted.
     pub(super) fn kill(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         self.end_process(cx, pod, container, Some(Outcome::Reset));

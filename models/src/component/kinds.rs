@@ -2,9 +2,10 @@
 
 use gameday_algorithms::open_strategies;
 
+use super::database::settings::Database;
 use super::pool::client_side::Pool;
 use super::raft_key_value_store::Store;
-use super::{Batcher, Cache, Database, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Queue, Settings, Stream};
+use super::{Batcher, Cache, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Queue, Settings, Stream};
 
 open_strategies! {
     /// A stateful component that requests use, such as a cache, queue, connection pool or database.

@@ -39,6 +39,8 @@ mod timer;
 
 pub use crate::released::component::Store;
 pub use cache::Cache;
+use database::failover::clients::Client;
+#[allow(clippy::disallowed_types, reason = "the released path")]
 pub use database::{Database, Migration};
 use dyn_clone::DynClone;
 pub use full_mesh_threads::Mesh;
@@ -86,6 +88,12 @@ pub trait Settings {
 
     /// Returns the operations that steps can perform on the component. The first is the default.
     fn uses(&self) -> &'static [Use];
+
+    /// Whether the operation with this index in [`uses`](Self::uses) leaves the component's data unchanged.
+    #[doc(hidden)]
+    fn only_reads(&self, operation: usize) -> bool {
+        operation == 0
+    }
 
     /// Returns the endpoints that the component calls itself, as pairs of the settings field and its `service/endpoint`
     /// value. Each gets a call site in [`BuildContext::sites`].
@@ -386,6 +394,30 @@ pub trait ComponentModel: DynClone {
     /// Routes a call to the service that hosts the data: returns the shard's index and the replicas that may serve it.
     fn answers(&mut self, _env: &mut Env<'_, '_>, _query: &RoutingQuery) -> (u16, EligibleReplicas) {
         (0, EligibleReplicas::Any)
+    }
+
+    /// Like [`answers`](Self::answers), for a client that may keep a connection of its own.
+    #[doc(hidden)]
+    fn route(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery, _client: Client) -> (u16, EligibleReplicas) {
+        self.answers(env, query)
+    }
+
+    /// Called when an attempt that was [routed](Self::route) has failed.
+    #[doc(hidden)]
+    fn call_failed(&mut self, _now: Time, _query: &RoutingQuery, _client: Client, _outcome: Outcome) {}
+
+    /// Called when a replica's CPU has done the work that the component gave it under this `id`.
+    #[doc(hidden)]
+    fn finish_cpu_work(&mut self, _env: &mut Env<'_, '_>, _id: u32) {}
+
+    /// Called when an operator asks `replica` to hand its leadership to another, if it has any.
+    #[doc(hidden)]
+    fn switch_over(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}
+
+    /// Whether `replica` is the leader of one of the component's shards, even if it cannot serve at the moment.
+    #[doc(hidden)]
+    fn is_leader(&self, _replica: ReplicaId) -> bool {
+        false
     }
 
     /// Returns the Raft group that replicates the component, if it has one.

@@ -176,8 +176,15 @@ pub struct HostedData {
 pub struct Primary {
     /// Whether it also serves all reads.
     pub serves_all_reads: bool,
-    /// The shortest silence after which the other replicas take it for dead, if their heartbeats decide on a failover.
+    /// The shortest silence after which the other replicas take it for dead, if real heartbeats decide on a failover
+    /// and simulated ones do not.
     pub heartbeat_timeout: Option<SimDuration>,
+    /// Whether a failover fences it at once only because the scenario does not say otherwise.
+    pub assumes_fencing: bool,
+    /// Whether its clients follow a failover at once.
+    pub notifies_clients: bool,
+    /// The CPU time that a follower takes to apply one write.
+    pub apply: SimDuration,
 }
 
 /// How a model serves requests.

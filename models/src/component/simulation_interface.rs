@@ -1,5 +1,6 @@
 //! The interface between components and the simulation: what a component can do, and when it is called.
 
+mod data_hosts;
 mod remote_network;
 
 use std::collections::VecDeque;
@@ -371,7 +372,8 @@ impl<'q> Env<'_, 'q> {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
         let contention = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
-        let (cpu, disk) = (contention / replica.settings.speed, replica.disk_slowness());
+        let stress = if cores.is_some() { replica.cpu_left() } else { 1.0 };
+        let (cpu, disk) = (contention / replica.settings.speed / stress, replica.disk_slowness());
         if disk > 1.0 { cpu.max(disk) } else { cpu }
     }
 
@@ -497,10 +499,17 @@ impl<'q> Env<'_, 'q> {
     /// Makes a replica give up its leadership voluntarily. Returns false if it was not the leader.
     pub(super) fn step_down(&mut self, replica: ReplicaId) -> bool {
         let has_led = self.depose(replica);
-        if let Some(leader) = self.affected(replica).filter(|_| has_led) {
-            self.cx.emit(Fact::SteppedDown { leader });
+        if has_led {
+            self.emit_stepped_down(replica);
         }
         has_led
+    }
+
+    /// Records that a replica no longer takes itself for the leader.
+    pub(super) fn emit_stepped_down(&mut self, replica: ReplicaId) {
+        if let Some(leader) = self.affected(replica) {
+            self.cx.emit(Fact::SteppedDown { leader });
+        }
     }
 
     /// Returns the pod that runs a replica, if any.
@@ -631,6 +640,10 @@ impl World {
 
     /// Notifies all components of a lifecycle event of a replica's process.
     pub(crate) fn notify_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, event: ProcessEvent) {
+        if event == ProcessEvent::Ended {
+            let service = self.servers[replica].service;
+            self.servers[service].unfenced.remove(&replica);
+        }
         for id in self.components.ids() {
             self.with_component(cx, id, |component, env| component.changed(env, replica, event));
         }

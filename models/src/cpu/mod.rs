@@ -19,7 +19,7 @@ mod settings;
 mod tests;
 mod usage;
 
-use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::ids::{ComponentId, ReplicaId, ServiceId, TaskId};
 use gameday_algorithms::place::NodeId;
 pub use settings::{CpuSettings, ProcessWarmUp};
 use sim_core::sim::Cx;
@@ -49,6 +49,8 @@ pub(crate) enum Job {
     Sidecar(u8, SidecarJob),
     /// A thread of a `CpuStress` fault, which never ends.
     Stress,
+    /// The work with this id of a component whose data the replica hosts.
+    Component(ComponentId, u32),
 }
 
 /// What a thread of a sidecar or init container works on.

@@ -20,7 +20,7 @@ released_family! {
         Lock(component::Lock),
         Pool(Pool) as converted,
         PgBouncer(component::PgBouncer),
-        Database(component::Database),
+        Database(super::database::Database) as converted,
         Llm(component::Llm),
         Batcher(component::Batcher),
         Gpus(component::Gpus),

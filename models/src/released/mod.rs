@@ -4,4 +4,5 @@
 
 pub(crate) mod chaos;
 pub(crate) mod component;
+pub(crate) mod database;
 pub(crate) mod service;

@@ -379,6 +379,7 @@ impl World {
         let mut detail = None;
         if outcome.is_failure() {
             self.note_failure(cx.now, id, outcome);
+            self.report_failure_to_data(cx.now, id, outcome);
             detail = self.requests.details.take(id, outcome);
         }
         let call = &mut self.requests.calls[id];

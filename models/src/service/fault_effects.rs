@@ -145,6 +145,11 @@ impl Replica {
         self.condition.as_ref().map_or(span, |condition| span.scale(condition.disk))
     }
 
+    /// The fraction of the replica's CPU that stress leaves.
+    pub(crate) fn cpu_left(&self) -> f64 {
+        self.condition.as_ref().map_or(1.0, |condition| condition.cpu_left())
+    }
+
     /// The factor by which faults slow the replica's disk down.
     pub(crate) fn disk_slowness(&self) -> f64 {
         self.condition.as_ref().map_or(1.0, |condition| condition.disk)

@@ -13,7 +13,7 @@ mod replica_storage;
 mod shed;
 pub(crate) mod stressor;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 pub(crate) use canary_traffic_split::{SplitStats, Versions};
 pub(crate) use cpu::PodCpu;
@@ -149,6 +149,8 @@ pub(crate) struct Service {
     /// The component, such as a database, whose data the replicas store, if any. That component divides the replicas
     /// into shards.
     pub(crate) data: Option<ComponentId>,
+    /// The former leaders of that data that still accept writes.
+    pub(crate) unfenced: BTreeSet<ReplicaId>,
     /// The region of each shard, if the data is sharded by region.
     pub(crate) regions: Vec<RegionId>,
     /// The traffic split and per-version metrics, if the service has releases.
@@ -175,6 +177,7 @@ impl Service {
             cpu: CpuSettings::default(),
             upstreams: vec![Upstream::new(pool)],
             data: None,
+            unfenced: BTreeSet::new(),
             regions: Vec::new(),
             versions: None,
             vacant: VecDeque::new(),

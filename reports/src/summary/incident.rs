@@ -139,6 +139,16 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
         }
         Harm::Redelivery => format!("{} in {subject} {was} redelivered ({share} of deliveries)", count("message")),
         Harm::RepeatedOperations => format!("{} in {subject} {was} repeated", count("operation")),
+        Harm::LostWrites
+            if results
+                .figure("component", subject, sim_core::metric::DESTROYED)
+                .is_some_and(|destroyed| destroyed.value > 0.0) =>
+        {
+            format!(
+                "{} stored records and acknowledged writes of {subject} were lost",
+                format::count(incident.size() as f64)
+            )
+        }
         Harm::LostWrites => format!("{} to {subject} {was} lost", count("acknowledged write")),
         Harm::StaleReads => format!("{} from {subject} ({share}) missed an acknowledged write", count("read")),
         Harm::DegradedResponses => {

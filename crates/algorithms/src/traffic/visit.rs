@@ -74,6 +74,21 @@ pub struct JourneyStep {
     /// The priority of this step's requests. Default: that of the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<u8>,
+    /// The key of this step's requests. Default: `User`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<StepKey>,
+}
+
+/// The key that a step of a journey sends. Repeats of the step keep it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum StepKey {
+    /// The user's own key, which is drawn once from the workload's `keys`, such as that of their cart.
+    #[default]
+    User,
+    /// The key of the user's previous step, such as that of the order which it created.
+    Previous,
+    /// Another key from the workload's `keys`, such as that of a product.
+    New,
 }
 
 /// What a user does after an error.

@@ -4,7 +4,6 @@ use gameday_spec::layout::Layout;
 use gameday_spec::schema::Allowance;
 use gameday_spec::text::{Code, Problem, key};
 use models::requests::attribution::Mechanism;
-use models::spec::Component;
 use sim_core::condition::ConditionKind;
 
 use super::evidence::whole_seconds;
@@ -12,9 +11,9 @@ use super::gap_exposure::ExposedGap;
 use crate::metrics::Replication;
 
 pub(super) fn find(layout: &Layout<'_>, replication: &Replication) -> Vec<ExposedGap> {
-    let pools = layout.scenario.components.iter().filter_map(|(name, component)| match component {
-        Component::Pool(pool) if pool.keeps_former_primary.is_none() => Some((name, &pool.to)),
-        _ => None,
+    let pools = layout.scenario.components.iter().filter_map(|(name, component)| {
+        component.properties().client_connections().filter(|connections| connections.keeps_former_primary.is_none())?;
+        Some((name, component.connects_to()?))
     });
     let failovers = pools.filter_map(|(pool, server)| followed_failover(layout, replication, pool, server));
     failovers.chain(full_node(layout, replication)).chain(saturated_servers(layout, replication)).collect()

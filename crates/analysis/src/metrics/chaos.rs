@@ -4,7 +4,8 @@ use gameday_engine::measure::Measure;
 use gameday_engine::measure::chaos::{AROUND, ActionRecord, ChaosMeter, InjectionRecord};
 use gameday_engine::measure::cluster::ClusterMeter;
 use gameday_engine::measure::cluster::RecoveryEnd;
-use gameday_spec::layout::Layout;
+use gameday_spec::layout::{Caller, Layout};
+use models::requests::attribution::Mechanism;
 use models::self_healing::Affected;
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::order::Order;
@@ -231,6 +232,18 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     for (log, what) in [(&cluster.elected, "elected"), (&cluster.stepped_down, "stepped down")] {
         for (time, leader) in &log.0 {
             note(*time, 2, what, &affected(layout, cluster, *leader), String::new());
+        }
+    }
+    for (mechanism, times) in &cluster.mechanisms {
+        let (id, what, how) = match *mechanism {
+            Mechanism::TwoPrimaries(id) => (id, "two primaries", "the former one acknowledges writes that are lost"),
+            Mechanism::LossyFailover(id) => (id, "writes lost", "the new leader had not received them"),
+            Mechanism::LeaderWithoutData(id) => (id, "writes lost", "the leader restarted without them"),
+            _ => continue,
+        };
+        // A mechanism that stays at work is recorded every second.
+        for stretch in times.chunk_by(|earlier, later| later.since(*earlier).as_secs_f64() < 3.0) {
+            note(stretch[0], 3, what, layout.caller(Caller::Component(id)), how.to_owned());
         }
     }
     for (time, (pod, service)) in &cluster.missing_dependencies.0 {

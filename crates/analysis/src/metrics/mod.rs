@@ -5,6 +5,7 @@
 pub(crate) mod achieved_slowdown;
 pub mod aggregation;
 pub(crate) mod alerts;
+pub(crate) mod assumed_fencing;
 mod batched_calls;
 mod call_graph;
 mod chaos;

@@ -309,6 +309,13 @@ impl<'a> Replications<'a> {
         let rows = causes.into_iter().map(|(check, why)| vec![check, serde_json::json!(why).to_string()]);
         results.tables.push(Table::new(CHECK_CAUSES, "check,why", rows.collect()));
 
+        let notes = metrics::assumed_fencing::notes(&self.layout, measured.0);
+        match results.tables.iter_mut().find(|table| table.name == "caveats") {
+            Some(caveats) => caveats.rows.extend(notes),
+            None if notes.is_empty() => {}
+            None => results.tables.push(Table::new("caveats", "path,message,help", notes)),
+        }
+
         results.digest = stated.digest;
         results.troubled = troubled.len() as u32;
         results.set_sample(Sample {

@@ -5,6 +5,7 @@ use models::chaos::{self, BuildContext, SlowResponse};
 use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};
 use models::spec::Disruption;
+use models::spec::Role;
 use models::world::World;
 use sim_core::SimDuration;
 
@@ -52,10 +53,15 @@ impl Assembly<'_> {
             if self.scenario.faults.get(index).is_some_and(|fault| fault.new_pods) {
                 world.extend_to_new_pods(id);
             }
-            if let Some(member) = spec.target.member {
+            let [target, from] = [spec.target, spec.from]
+                .map(|side| Role { member: side.member.filter(|_| !side.is_outside_pods()), shard: side.shard });
+            if [target, from] != [Role::default(); 2] {
+                world.set_roles(id, target, from);
+            }
+            if let Some(member) = spec.target.member.filter(|_| spec.target.is_outside_pods()) {
                 world.set_target_member(id, member);
             }
-            if let Some(member) = spec.from.member {
+            if let Some(member) = spec.from.member.filter(|_| spec.from.is_outside_pods()) {
                 world.set_sending_member(id, member);
             }
             if let Some(container) = &spec.target.container {
@@ -118,7 +124,9 @@ impl Assembly<'_> {
             zone,
             pool: target.pool.as_ref().map(|name| layout.pool(name)),
             node: target.node_number().map(NodeId),
-            count: target.count.or(target.member.map(|_| 1)),
+            count: target
+                .count
+                .or(target.member.filter(|_| target.percent.is_none() || target.is_outside_pods()).map(|_| 1)),
             share: target.percent.map(|percent| percent.fraction()),
         }
     }

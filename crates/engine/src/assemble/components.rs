@@ -97,7 +97,9 @@ impl Assembly<'_> {
 
     /// The endpoints of a service that change the data of a component.
     fn writing_endpoints(&self, id: ServiceId, component: &str) -> Vec<EndpointId> {
-        let changes = |steps: &[Step]| self.scenario.uses(steps, component).any(|operation| operation > 0);
+        let settings = &self.scenario.components[component];
+        let changes =
+            |steps: &[Step]| self.scenario.uses(steps, component).any(|operation| !settings.only_reads(operation));
         let endpoints = (self.first_endpoints[usize::from(id.0)]..).zip(self.service(id).endpoints.values());
         endpoints.filter(|(_, steps)| changes(steps)).map(|(endpoint, _)| EndpointId(endpoint as u16)).collect()
     }

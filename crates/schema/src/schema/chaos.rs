@@ -60,9 +60,11 @@ impl Fault {
         self.when.interval().is_some()
     }
 
-    /// How long the fault's target takes to restart, if it crashes a Raft member or a remote component.
+    /// How long the fault's target takes to restart, if it crashes a Raft member or a remote component, or if the
+    /// fault says so.
     pub fn restart_time(&self) -> Option<SimDuration> {
-        let default = self.what.properties().default_restart.filter(|_| self.target.is_outside_pods())?;
+        let default =
+            self.what.properties().default_restart.filter(|_| self.target.is_outside_pods() || self.lasts.is_some())?;
         Some(self.fixed_duration().unwrap_or(default))
     }
 
@@ -228,12 +230,16 @@ pub struct Target {
     /// Selects the clients of this workload, for network faults. Default: any workload.
     pub workload: Option<String>,
     /// Selects a component's servers (for a broker, shared cache or shared lock) or its members (for a store, starting
-    /// with the leader). Default: no component.
+    /// with the leader). For a database, it selects the pods that host it. Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
-    /// Selects a Raft member of `component` or of the control plane, by its role or number. Default: any member.
+    /// Selects a Raft member of `component` or of the control plane, by its role or number. Also selects the leader or a
+    /// follower among the pods of a database. Default: any member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberChoice>,
+    /// Restricts `member` to this shard of a database. Shards are numbered from 0. Default: any shard.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shard: Option<u16>,
     /// Restricts the selection to this region. Default: any region.
     pub region: Option<String>,
     /// Restricts the selection to this availability zone of `region`, or of the only region. Zones are numbered from 0,
@@ -256,7 +262,7 @@ pub struct Target {
 impl Target {
     /// Whether the target is a component or a member of the control plane.
     pub fn is_outside_pods(&self) -> bool {
-        self.component.is_some() || self.member.is_some()
+        self.component.is_some() || self.member.is_some() && self.service.is_none()
     }
 
     /// The number of the selected node, in a scenario that has been loaded.
@@ -279,6 +285,7 @@ impl Target {
             workload,
             component,
             member,
+            shard,
             region,
             zone,
             pool,
@@ -301,6 +308,7 @@ impl Target {
                 MemberChoice::Number(number) => format!("member {number}"),
             }),
             service.clone(),
+            shard.map(|shard| format!("shard {shard}")),
             (!labels.is_empty()).then_some(pairs),
             version.clone(),
             pod.map(|pod| format!("pod {pod}")),

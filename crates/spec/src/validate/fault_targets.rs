@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use models::chaos::Replaced;
-use models::spec::Component;
+use models::spec::MemberChoice;
 use sim_core::Ratio;
 
 use super::Check;
@@ -56,6 +56,36 @@ impl Check<'_> {
         self.serials(path, target);
     }
 
+    /// Checks that a target which selects pods by their role or shard names a database with a leader. So must the target
+    /// of an action that `needs_leader`.
+    pub(super) fn database_role(&mut self, path: &str, target: &Target, needs_leader: bool) {
+        let member = target.member.filter(|_| !target.is_outside_pods());
+        if member.is_none() && target.shard.is_some() {
+            return self.invalid(&format!("{path}.shard"), "`shard` requires a database and its `member`");
+        }
+        if member.is_none() && !needs_leader {
+            return;
+        }
+
+        let scenario = self.scenario;
+        let service = target.service.as_ref().and_then(|name| scenario.services.get_key_value(name));
+        let Some((name, _)) = service.filter(|(_, service)| {
+            let mut kept =
+                scenario.kept_by(service).into_iter().filter_map(|index| scenario.components[index].properties().data);
+            kept.any(|data| data.primary.is_some())
+        }) else {
+            let message = "the target must be a database with `Leader` replication, or the service that hosts one";
+            return self.advise(Code::InvalidValue, path, message, "for any other service, select a pod with `pod`");
+        };
+
+        if matches!(member, Some(MemberChoice::Number(_))) {
+            self.invalid(&format!("{path}.member"), "the replicas of a database have no number; select one with `pod`");
+        }
+        if target.shard >= Some(scenario.shards_of(name)) {
+            self.out_of_range(&format!("{path}.shard"), "shards", scenario.shards_of(name).into());
+        }
+    }
+
     /// Checks that a targeted component has its own servers, on which a fault or action can act.
     fn targeted_component(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
@@ -63,9 +93,12 @@ impl Check<'_> {
             Some(component) if component.group().is_none() => {
                 let message =
                     format!("{name:?} is a {} without servers of its own, so no fault can target it", component.name());
-                let help = match component {
-                    Component::Cache(_) | Component::Lock(_) => "set `shared: true`, or target a service that uses it",
-                    _ => "target a service that uses it",
+                let properties = component.properties();
+                let is_lock = properties.holders.is_some() && component.connects_to().is_none();
+                let help = if properties.cache.is_some() || is_lock {
+                    "set `shared: true`, or target a service that uses it"
+                } else {
+                    "target a service that uses it"
                 };
                 self.advise(Code::InvalidValue, path, message, help);
             }

@@ -143,7 +143,7 @@ impl Check<'_> {
             return;
         }
         let lasts = format!("{path}.lasts");
-        let restarts = injection.what.properties().default_restart.is_some() && injection.target.is_outside_pods();
+        let restarts = injection.what.properties().default_restart.is_some();
         match (injection.what.at_once().filter(|_| !restarts), injection.lasts) {
             (Some(why), fixed) if fixed.is_some() || injection.random_duration.is_some() => self.invalid(&lasts, why),
             (None, Some(SimDuration::ZERO)) => {
@@ -205,7 +205,11 @@ impl Check<'_> {
         if injection.from.count.is_some() || injection.from.percent.is_some() {
             self.invalid(&from, "`count` and `percent` are allowed only in `target`, not in `from`");
         }
-        if messages && injection.from.member.is_some() && !self.is_remote(injection.from) {
+        if messages
+            && injection.from.member.is_some()
+            && injection.from.is_outside_pods()
+            && !self.is_remote(injection.from)
+        {
             self.members(injection, &from, injection.from);
         }
         if injection.from.member.is_some_and(|choice| choice != MemberChoice::Follower)
@@ -229,6 +233,8 @@ impl Check<'_> {
         if matches!(injection.when, Schedule::Monkey(_)) && messages {
             self.invalid(&format!("{path}.when"), format!("Monkey cannot schedule network faults such as {name}"));
         }
+        self.database_role(&target, injection.target, injection.what.properties().needs == Some(Prerequisite::Primary));
+        self.database_role(&from, injection.from, false);
         if self.is_remote(injection.from) {
             self.remote(injection, &from, injection.from);
         }
@@ -299,7 +305,8 @@ impl Check<'_> {
         let path = &injection.path;
         let name = injection.kind;
         if selector.member.is_some() && selector.service.is_some() {
-            let message = "`member` selects a Raft member, and a service has none; select a pod with `pod`";
+            let message =
+                format!("{name} needs a Raft member, and a service has none; select a Store with `component`");
             return self.invalid(&format!("{target}.member"), message);
         }
         let (owner, group) = match &selector.component {

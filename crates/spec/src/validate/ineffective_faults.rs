@@ -160,7 +160,7 @@ impl EffectCheck<'_> {
                 "consumers connect to their broker; use ExpiredCertificate or Partition with `target: (component: …)`",
             ),
             // Validation has rejected a fault that lacks this.
-            Prerequisite::ApiCapacity => return None,
+            Prerequisite::ApiCapacity | Prerequisite::Primary => return None,
         };
         is_inert.then_some((reason, help))
     }

@@ -40,7 +40,10 @@ fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault)
     let service = scenario.services.get(name)?;
     let mut clients = scenario.services.values().filter_map(|caller| caller.upstreams.get(name));
     let has_connections = clients.any(|client| client.is_balanced_per_request());
-    let is_exposed = has_connections && service.replica_count() > 1 && scenario.keeps_data(service);
+    let mut kept =
+        scenario.kept_by(service).into_iter().filter_map(|index| scenario.components[index].properties().data);
+    let follows_at_once = kept.any(|data| data.primary.is_none_or(|primary| primary.notifies_clients));
+    let is_exposed = has_connections && service.replica_count() > 1 && follows_at_once;
     let message = format!(
         "the callers of {name} follow a failover at once, but real ones can keep their connection to a lost primary \
          for 15 minutes"

@@ -53,7 +53,7 @@ fn writes(scenario: &Scenario, workload: &Workload, database: &str) -> bool {
         let Some((service, endpoint)) = scenario.resolve(to).filter(|found| seen.insert(*found)) else { continue };
         let steps = &scenario.services[service].endpoints[endpoint];
         // Any operation index above 0 writes to the database, because operation 0 is the read.
-        if scenario.uses(steps, database).any(|usage| usage > 0) {
+        if scenario.uses(steps, database).any(|usage| !scenario.components[database].only_reads(usage)) {
             return true;
         }
         walk("", steps, &mut |_, step| next.extend(step.calls().iter().map(|call| call.to.as_str())));

@@ -6,14 +6,15 @@ use gameday_algorithms::raft::Loss;
 use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::SimDuration;
 use sim_core::sim::Cx;
+use sim_core::{SimDuration, Time};
 
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
 use crate::spec::{Impact, Properties};
 use crate::world::World;
 
-/// Container kill: the target pods' processes exit immediately and are restarted in place.
+/// Container kill: the target pods' processes exit immediately and are restarted in place. With `lasts`, the restart
+/// comes after that time instead of the kubelet's backoff.
 ///
 /// A Raft member, a broker or a shared cache restarts after the fault's `lasts`, by default 1s. A cache is then empty.
 /// Until then, requests to it are refused, which is a miss in a cache that is not `required`. Only the publishers of a
@@ -56,6 +57,9 @@ impl Disrupt for Crash {
         for &pod in injection.pods() {
             if let Some(container) = world.cluster.targeted_container(injection.fault(), pod) {
                 world.crash_container(cx, pod, container, Cause::Killed);
+                if injection.ends < Time::MAX {
+                    world.postpone_restart(cx, pod, container, injection.ends.since(cx.now));
+                }
             }
         }
     }

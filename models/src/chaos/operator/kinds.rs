@@ -2,6 +2,7 @@
 
 use gameday_algorithms::open_strategies;
 
+use super::switchover::Switchover;
 use super::{
     Act, DeleteNodes, End, ForceDeletePods, Load, OutOfService, Replace, Reshard, Restore, Scale, Set, Stop, Throttle,
 };
@@ -33,6 +34,8 @@ open_strategies! {
         Reshard(Reshard),
         /// Restores a database from its latest backup before the incident. Later writes are lost.
         Restore(Restore),
+        /// Hands the leadership of a database from the target pods to a follower, as planned maintenance does.
+        Switchover(Switchover),
         /// Ends all active injections of the named fault.
         End(End),
         /// Adds the out-of-service taint to the target nodes that are down, which frees their pods and volumes.

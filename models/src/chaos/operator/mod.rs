@@ -17,6 +17,7 @@ mod restore;
 mod scale;
 mod scale_traffic;
 mod stop_raft_member;
+mod switchover;
 
 pub use change_settings::{Change, Changes, Set};
 pub use end_fault::End;

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The time at which a follower has a write is computed from the time of the write, the network delay and the
-//! follower's backlog. The module therefore schedules no events: every query passes the current time.
+//! follower's backlog. The module therefore schedules no events: every query passes the current time. A database leaves
+//! only the receipt to that computation, and reports when a follower's CPU has applied a write.
 //!
 //! Source: measurements of [PostgreSQL](https://www.postgresql.org/docs/15/warm-standby.html) streaming replication.
 //!
@@ -149,10 +150,11 @@ impl Replica {
     }
 
     /// Sends the next write to the replica. The write leaves the leader at time `at`.
-    fn send(&mut self, at: Time, apply: SimDuration) {
+    /// It takes `apply` to apply it, or waits for [`ShardReplicas::apply`].
+    fn send(&mut self, at: Time, apply: Option<SimDuration>) {
         let (last_received, last_applied) = self.pending.back().copied().unwrap_or_default();
         let received = (at + self.delay + self.added[0]).max(last_received).max(self.synced_at);
-        let applied = received.max(last_applied) + apply.scale(self.slowness);
+        let applied = apply.map_or(Time::MAX, |apply| received.max(last_applied) + apply.scale(self.slowness));
         self.pending.push_back((received, applied));
 
         if self.added[1] > SimDuration::ZERO {
@@ -198,6 +200,8 @@ pub struct ShardReplicas {
     first_lost: Option<u64>,
     /// Whether the wait for synchronous followers timed out, so that the leader replicates asynchronously.
     is_asynchronous: bool,
+    /// The time that a follower takes to apply a write. `None` if the caller reports when it has.
+    apply: Option<SimDuration>,
 }
 
 /// The result of promoting a follower.
@@ -224,6 +228,48 @@ impl ShardReplicas {
             waiting,
             first_lost: None,
             is_asynchronous: false,
+            apply: Some(following.apply),
+        }
+    }
+
+    /// Creates a shard whose followers apply writes only through [`ShardReplicas::apply`].
+    pub(super) fn with_manual_apply(following: LogReplicationSettings) -> ShardReplicas {
+        ShardReplicas { apply: None, ..ShardReplicas::new(following) }
+    }
+
+    /// When a follower receives the first write that it has not applied, and how many such writes it has at `now`.
+    pub(super) fn waiting_to_apply(&self, now: Time, id: CopyId) -> Option<(Time, u64)> {
+        let copy = self.copies[id.index()].as_ref()?;
+        let first = copy.pending.partition_point(|(_, applied)| *applied < Time::MAX);
+        let (received, _) = *copy.pending.get(first)?;
+        Some((received, copy.received(now).saturating_sub(copy.settled + first as Position)))
+    }
+
+    /// Records that a follower has applied the next `writes` that it has received.
+    pub(super) fn apply(&mut self, now: Time, id: CopyId, writes: u64) {
+        let Some(copy) = &mut self.copies[id.index()] else { return };
+        let first = copy.pending.partition_point(|(_, applied)| *applied < Time::MAX);
+        for (received, applied) in copy.pending.range_mut(first..).take(writes as usize) {
+            if *received <= now {
+                *applied = now;
+            }
+        }
+    }
+
+    /// Stops sending writes to a follower until it has a new copy of the shard. It keeps its old data until then.
+    pub(super) fn begin_copy(&mut self, now: Time, id: CopyId) {
+        if let Some(copy) = &mut self.copies[id.index()] {
+            copy.settled = copy.received(now);
+            copy.pending.clear();
+            copy.synced_at = Time::MAX;
+        }
+    }
+
+    pub(super) fn finish_copy(&mut self, now: Time, id: CopyId) {
+        let last = self.last();
+        if let Some(copy) = self.copies[id.index()].as_mut().filter(|copy| copy.synced_at == Time::MAX) {
+            copy.settled = last;
+            copy.synced_at = now;
         }
     }
 
@@ -304,6 +350,9 @@ impl ShardReplicas {
     /// Marks every replica's initial sync as complete. Used after the shard has lost all its data, when there is
     /// nothing left to copy.
     pub fn begin_anew(&mut self, now: Time) {
+        for index in 0..self.copies.len() {
+            self.finish_copy(now, CopyId::from_index(index));
+        }
         self.copies.iter_mut().flatten().for_each(|copy| copy.synced_at = now.min(copy.synced_at));
     }
 
@@ -337,7 +386,7 @@ impl ShardReplicas {
     /// Panics if there is no leader.
     pub fn write(&mut self, now: Time, key: u64, writer: u64) -> bool {
         let leader = self.leader.expect("a write needs a leader");
-        let LogReplicationSettings { commit, apply, .. } = self.following;
+        let commit = self.following.commit;
         let at = match commit {
             Commit::Off => next_flush(now),
             _ => now,
@@ -348,7 +397,9 @@ impl ShardReplicas {
             let Some(copy) = copy.as_mut().filter(|copy| id != leader.index() && copy.state == State::Up) else {
                 continue;
             };
-            copy.send(at, apply);
+            if copy.synced_at < Time::MAX {
+                copy.send(at, self.apply);
+            }
         }
         self.is_asynchronous = self.is_asynchronous && !self.has_caught_up(now);
         let waits = matches!(commit, Commit::Received | Commit::Applied) && self.needed() > 0 && !self.is_asynchronous;
@@ -489,10 +540,10 @@ impl ShardReplicas {
             // replica resumes.
             copy.pending.iter_mut().filter(|(_, applied)| *applied > now).for_each(|(_, applied)| *applied = Time::MAX);
         }
-        if matches!(was, State::Frozen | State::Down) && state != State::Down {
+        if let Some(apply) = self.apply.filter(|_| matches!(was, State::Frozen | State::Down) && state != State::Down) {
             let mut free = now;
             for (_, applied) in copy.pending.iter_mut().filter(|(_, applied)| *applied == Time::MAX) {
-                free = free + self.following.apply.scale(copy.slowness);
+                free = free + apply.scale(copy.slowness);
                 *applied = free;
             }
         }
@@ -513,14 +564,14 @@ impl ShardReplicas {
         if self.leader.is_none_or(|leader| self.state(leader) != State::Up) {
             return;
         }
-        let Some(copy) = &mut self.copies[id.index()] else { return };
+        let Some(copy) = self.copies[id.index()].as_mut().filter(|copy| copy.synced_at < Time::MAX) else { return };
         if copy.sent() < self.settled {
             // Advance the follower to the start of the retained log, because the earlier writes that it missed have
             // been discarded.
             (copy.settled, copy.pending) = (self.settled, VecDeque::new());
         }
         for index in copy.sent() - self.settled..self.log.len() as Position {
-            copy.send(self.log[index as usize].at.max(now), self.following.apply);
+            copy.send(self.log[index as usize].at.max(now), self.apply);
         }
     }
 
@@ -596,6 +647,13 @@ impl ShardReplicas {
         self.leader = Some(id);
         if let Some(copy) = &mut self.copies[id.index()] {
             (copy.settled, copy.pending) = (received, VecDeque::new());
+            copy.synced_at = copy.synced_at.min(now);
+        }
+        // Each follower opens a new connection, which the timers of the old one do not hold up.
+        for copy in self.copies.iter_mut().flatten() {
+            copy.pending.truncate((copy.received(now) - copy.settled) as usize);
+            copy.added = [SimDuration::ZERO; 2];
+            copy.late_acknowledgements.clear();
         }
         self.catch_up_all(now);
         Promoted { at: at.unwrap_or(now).max(now), lost }
@@ -603,7 +661,7 @@ impl ShardReplicas {
 
     /// Panics unless all replicas that are up have received every write that is at least `long` old. For tests.
     pub(super) fn check_recovered(&self, now: Time, long: SimDuration) {
-        for id in self.ids().filter(|id| self.state(*id) == State::Up) {
+        for id in self.ids().filter(|id| self.state(*id) == State::Up && self.is_whole(now, *id)) {
             let next = (self.last() - self.missing(now, id)).saturating_sub(self.settled);
             let is_new = |entry: &Entry| entry.at + long > now;
             assert!(self.log.get(next as usize).is_none_or(is_new), "{id:?} still lags: {:?}", self.state(id));

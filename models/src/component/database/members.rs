@@ -20,6 +20,18 @@ pub struct Member {
     pub is_early: bool,
 }
 
+impl Member {
+    /// Whether its process is running and not paused.
+    pub fn runs(&self, env: &Env<'_, '_>) -> bool {
+        self.is_up && !env.is_paused(self.replica)
+    }
+
+    /// Whether its pod and node are there, even if its process has crashed.
+    pub fn has_pod(&self, env: &Env<'_, '_>) -> bool {
+        self.is_up || !env.is_gone(self.replica, self.identity) && !env.has_vanished(self.replica)
+    }
+}
+
 /// The members of a shard, indexed by [`CopyId`]. Permanently removed members are `None`.
 #[derive(Clone, Debug, Default)]
 pub struct Members(Vec<Option<Member>>);
@@ -67,9 +79,8 @@ impl Members {
     /// Whether two members are both running and can reach each other.
     pub fn are_in_touch(&self, env: &Env<'_, '_>, first: CopyId, second: CopyId) -> bool {
         let (Some(first), Some(second)) = (self.get(first), self.get(second)) else { return false };
-        let is_running = |member: &Member| member.is_up && !env.is_paused(member.replica);
-        is_running(first)
-            && is_running(second)
+        first.runs(env)
+            && second.runs(env)
             && (first.replica == second.replica || env.are_connected(Some(first.replica), second.replica))
     }
 }

@@ -13,17 +13,21 @@
 //! Not modelled: the stored values.
 
 pub mod backup;
+mod copying;
 pub mod failover;
 pub mod leaderless;
 pub mod log_replication;
 mod members;
+mod membership;
 pub mod merge;
 pub mod migrations;
 mod persistence;
 mod properties;
+mod replica_work;
 pub mod replication;
 mod restore;
 pub mod rows;
+pub(crate) mod settings;
 pub mod shards;
 mod table_lock;
 #[cfg(test)]
@@ -35,31 +39,31 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_algorithms::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::RegionId;
-use gameday_algorithms::support::validation::refuse;
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
-use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
-use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, Draw, RequestRng, SettingsError, SimDuration, Time, forward_check, metric};
+use sim_core::{Draw, RequestRng, SimDuration, Time, metric};
 
 pub use self::backup::Backup;
 use self::backup::Backups;
+use self::copying::Transfer;
+use self::failover::clients::Client;
 use self::members::{Member, Members};
 pub use self::migrations::Migration;
 use self::migrations::SchemaVersions;
 pub use self::persistence::Persistence;
-use self::replication::{Leader, Replicate, Replication, Serving, Write};
-use self::restore::{Archive, OF_BACKUPS, Step};
+use self::replica_work::Work;
+use self::replication::{Replicate, Serving, Write};
+use self::restore::{Archive, Step};
 use self::rows::{Lock, Owner, Rows, TransactionId};
-use self::shards::{Move, Sharding, Shards};
+use self::shards::{Move, Shards};
 use self::table_lock::{LockRequest, TableLock};
 use super::timer::Timer;
 use super::{
-    AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, HarmSignal,
-    Kind, ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
+    AccessContext, Admission, BuildContext, ComponentModel, DataOwner, EligibleReplicas, Env, Kind, ProcessEvent,
+    Reading, RoutingQuery, Settings, SideEffect,
 };
-use crate::requests::attribution::ReplicationLag;
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use crate::released::database::Database;
+use crate::requests::attribution::{Mechanism, ReplicationLag};
 
 /// Looking at this many shards is one step of [work](sim_core::work).
 const SHARDS_PER_WORK: u64 = 8;
@@ -78,62 +82,12 @@ impl CopyId {
     }
 }
 
-/// A sharded, replicated database whose data is hosted by the replicas of a service.
-///
-/// Limitations: stored values are not modelled, only which replicas have each write. Transactions have no isolation
-/// levels and no `SELECT FOR UPDATE`. Of the network faults, only `Partition` affects replication, and `gameday check`
-/// warns about the others. A shard that loses all its disks continues empty if it has no backup. With a backup, it
-/// fails requests until a `Restore`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Database {
-    /// Sharding strategy: how keys are divided among shards, each with its own replicas. Default: `Whole` (no
-    /// sharding).
-    pub sharding: Sharding,
-    /// Number of records at the start of the run, with keys from 1 to this number. Default: 1000000.
-    pub records: u64,
-    /// Size of one record. Default: 1KiB.
-    pub record_size: Bytes,
-    /// Replication strategy within each shard. Default: `Leader()`.
-    pub replication: Replication,
-    /// Whether a replacement replica inherits its predecessor's disk, as with persistent volumes. Otherwise it starts
-    /// empty and copies the shard. Default: true.
-    pub volumes: bool,
-    /// Bytes of a shard copied per second: in the initial sync of an empty replica, when ranges move, and in backups
-    /// and restores. Default: 50MiB.
-    pub copy_rate: Bytes,
-    /// Disk throughput of each replica, in reads and writes per second (IOPS). Default: unlimited.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub iops: Option<u32>,
-    /// Backup settings. Unlike replication, backups protect against mistakes such as a dropped table. Default: no
-    /// backups.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub backup: Option<Backup>,
-}
-
-impl Default for Database {
-    fn default() -> Database {
-        let replication = Replication::Leader(Leader::default());
-        Database {
-            sharding: Sharding::default(),
-            records: 1_000_000,
-            record_size: Bytes::new(1 << 10),
-            replication,
-            volumes: true,
-            copy_rate: Bytes::new(50 << 20),
-            iops: None,
-            backup: None,
-        }
-    }
-}
-
-/// The maximum value of the `records` setting, far beyond the size of any real database.
-const RECORDS_MAX: u64 = 1 << 50;
-
 const READ: u8 = 0;
 const WRITE: u8 = 1;
 const TRANSACTION: u8 = 2;
 const COMMIT: u8 = 3;
+/// A read that fails if it is stale. It is the last of the operations that a database offers.
+const FRESH_READ: u8 = 4;
 
 const STALE: u8 = 0;
 const DESTROYED: u8 = 1;
@@ -172,159 +126,9 @@ const WRITES: u8 = 1;
 const RECORDS: u8 = 2;
 const COPIES: u8 = 3;
 
-impl Settings for Database {
-    fn validate(&self) -> Result<(), SettingsError> {
-        self.sharding.validate().map_err(|error| error.within("sharding"))?;
-        refuse!(self.records == 0, "records", "must be at least 1");
-        refuse!(self.records > RECORDS_MAX, "records", "must be at most {RECORDS_MAX}, got {}", self.records);
-        refuse!(self.copy_rate.count() == 0, "copy_rate", "must be at least 1B");
-        refuse!(self.iops == Some(0), "iops", "must be at least 1; omit it for no limit");
-        self.backup.iter().try_for_each(Backup::validate).map_err(|error| error.within("backup"))?;
-        refuse!(
-            self.backup.is_some()
-                && matches!(&self.replication, Replication::Leader(leader) if leader.persistence == Some(Persistence::Off)),
-            "backup",
-            "requires data on disk, but `replication.persistence` is `Off`; use `Snapshots()`"
-        );
-        self.replication.validate().map_err(|error| error.within("replication"))
-    }
-
-    forward_check!();
-
-    fn levers(&self) -> Vec<CandidateChange> {
-        let faster = self.iops.map(|iops| iops.saturating_mul(2));
-        let disks = faster.map(|iops| CandidateChange::new("iops", iops, format!("disks with {iops} IOPS")));
-        let mut candidates = Vec::from_iter(disks);
-        if !self.volumes {
-            candidates.push(CandidateChange::new("volumes", true, "persistent volumes"));
-        }
-        if !self.volumes || self.backup.is_some() || matches!(self.sharding, Sharding::Ranges(_)) {
-            let rate = Bytes::new(self.copy_rate.count().saturating_mul(8));
-            candidates.push(CandidateChange::new(
-                "copy_rate",
-                format!("\"{rate}\""),
-                format!("a copy rate of {rate}/s"),
-            ));
-        }
-        if matches!(&self.sharding, Sharding::Ranges(ranges) if !ranges.hashed) {
-            candidates.push(CandidateChange::new("sharding.hashed", true, "hashed shard keys"));
-        }
-        candidates
-            .extend(self.backup.iter().flat_map(Backup::candidate_changes).map(|candidate| candidate.below("backup")));
-        // If `replication` has its default value, suggest replacing it as a whole. The scenario file may have omitted
-        // `replication`, and the fields of an omitted setting cannot be overridden individually.
-        let is_default = self.replication == Database::default().replication;
-        candidates.extend(self.replication.levers().into_iter().map(|candidate| match is_default {
-            true => CandidateChange::new(
-                "replication",
-                format!("Leader({}: {})", candidate.path, candidate.value),
-                candidate.about,
-            ),
-            false => candidate.below("replication"),
-        }));
-        candidates
-    }
-
-    fn uses(&self) -> &'static [Use] {
-        const ALL: [Use; 4] = [
-            Use::step("read"),
-            Use::step("write"),
-            Use::around("transaction").ending_with(COMMIT),
-            Use::step("commit"),
-        ];
-        if self.replication.has_transactions() { &ALL } else { &ALL[..usize::from(TRANSACTION)] }
-    }
-
-    fn readings(&self) -> &'static [Reading] {
-        let all = self.replication.readings();
-        if self.backup.is_some() { all } else { &all[..all.len() - OF_BACKUPS.len()] }
-    }
-
-    fn harms(&self) -> Vec<HarmSignal> {
-        vec![
-            HarmSignal::every(Harm::LostWrites, &[metric::LOST, metric::DESTROYED]),
-            HarmSignal::rate(Harm::StaleReads, &[metric::STALE], &["reads"]),
-        ]
-    }
-
-    fn has_contents(&self) -> bool {
-        true
-    }
-
-    fn is_backed_up(&self) -> bool {
-        self.backup.is_some()
-    }
-
-    fn readings_of_shards(&self) -> &'static [Reading] {
-        &OF_SHARDS
-    }
-
-    fn divides(&self, regions: u16) -> Option<Division<'_>> {
-        Some(Division {
-            shards: self.sharding.shards(regions),
-            by_region: matches!(self.sharding, Sharding::ByRegion(_)),
-            copies_min: self.replication.copies_min().0,
-            each_region: self.replication.copies_min().1,
-            shards_min: self.replication.shards_min(),
-            elected_by: self.replication.elected_by(),
-        })
-    }
-
-    fn properties(&self) -> super::Properties {
-        properties::of(self)
-    }
-
-    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
-        let DataOwner { service, writes, regions } = context.kept_by.expect("a service hosts the database");
-        let rng = RequestRng::new(context.seed.stream("shards").next_u64());
-        let shard = |number| Shard {
-            members: Members::default(),
-            replication: self.replication.build(rng.branch(u64::from(number))),
-            timer: Timer::default(),
-            written_since_loss: None,
-            is_lost: false,
-            is_dropped: false,
-        };
-        let count = self.sharding.shards(regions.len() as u16);
-        let data = shards::Data {
-            records: self.records,
-            record_size: self.record_size,
-            regions: regions.len() as u16,
-            draws: rng.branch(u64::MAX),
-        };
-        let backups = self.backup.clone().map(|backup| Backups::new(backup, rng.branch(u64::MAX - 1)));
-        let is_lost = |reading: &Reading| reading.kind == Kind::Loss("writes");
-        let lost = self.readings().iter().position(is_lost).expect("every replication mode reports lost writes");
-        Box::new(Data {
-            lost: lost as u8,
-            archive: backups.map(Archive::new),
-            schema: SchemaVersions::default(),
-            migrating: BTreeSet::new(),
-            table: TableLock::default(),
-            locked_until: Time::ZERO,
-            service,
-            writes,
-            regions,
-            keys: self.sharding.build(&data),
-            shards: (0..count).map(shard).collect(),
-            is_stopped: false,
-            is_timed: false,
-            settings: self.clone(),
-            rows: Rows::default(),
-            waiting: BTreeMap::new(),
-            inside: BTreeMap::new(),
-            coordinators: BTreeMap::new(),
-            gone: BTreeMap::new(),
-            disks: BTreeMap::new(),
-            due: BTreeMap::new(),
-            numbers: 0,
-        })
-    }
-}
-
 #[derive(Clone)]
 struct Data {
-    settings: Database,
+    settings: settings::Database,
     /// The service whose replicas host the data.
     service: ServiceId,
     /// The endpoints of the hosting service that write to the database.
@@ -343,8 +147,8 @@ struct Data {
     table: TableLock,
     /// The time until which a schema migration blocks all reads and writes.
     locked_until: Time,
-    /// Whether all shards reject requests because one of them has no leader.
-    is_stopped: bool,
+    /// The number of shards without a leader that make all shards reject requests.
+    stopping_shards: usize,
     /// Whether the next run of the range balancer is scheduled.
     is_timed: bool,
     rows: Rows,
@@ -361,6 +165,10 @@ struct Data {
     due: BTreeMap<u64, Due>,
     /// The last id assigned to a transaction or a scheduled event.
     numbers: u64,
+    /// The index that [`FRESH_READ`] has among the operations of this database.
+    fresh_read: u8,
+    /// The work in progress on the replicas, besides their requests.
+    work: BTreeMap<u32, Work>,
 }
 
 #[derive(Clone)]
@@ -374,6 +182,11 @@ struct Shard {
     is_lost: bool,
     /// Whether the shard's tables were dropped and no backup has them. Requests fail until an operator recreates them.
     is_dropped: bool,
+    stops_all: bool,
+    /// The followers that are applying writes.
+    applying: BTreeSet<CopyId>,
+    /// The replicas that are receiving a copy of the shard.
+    copying: BTreeMap<CopyId, Transfer>,
 }
 
 impl Shard {
@@ -411,8 +224,8 @@ enum Due {
     Notify(TransactionId, u16),
     /// A key range has been copied to its new shard.
     Moved(Move),
-    /// A replica of this shard has completed its initial sync.
-    Synced(u16),
+    /// A stage of a replica's work has had its time.
+    Work(u32),
     /// The balancer checks whether ranges must split or move.
     Balance,
     /// A step of a backup, a test restore or a real restore is due.
@@ -432,6 +245,58 @@ const BALANCE_EVERY: SimDuration = SimDuration::from_secs(10);
 const COPIED_AT_ONCE: u64 = 256 << 10;
 
 impl Data {
+    fn new(settings: &settings::Database, context: BuildContext) -> Data {
+        let DataOwner { service, writes, regions } = context.kept_by.expect("a service hosts the database");
+        let rng = RequestRng::new(context.seed.stream("shards").next_u64());
+        let shard = |number| Shard {
+            members: Members::default(),
+            replication: settings.replication.build(rng.branch(u64::from(number))),
+            timer: Timer::default(),
+            written_since_loss: None,
+            is_lost: false,
+            is_dropped: false,
+            stops_all: false,
+            applying: BTreeSet::new(),
+            copying: BTreeMap::new(),
+        };
+        let count = settings.sharding.shards(regions.len() as u16);
+        let data = shards::Data {
+            records: settings.records,
+            record_size: settings.record_size,
+            regions: regions.len() as u16,
+            draws: rng.branch(u64::MAX),
+        };
+        let backups = settings.backup.clone().map(|backup| Backups::new(backup, rng.branch(u64::MAX - 1)));
+        let is_lost = |reading: &Reading| reading.kind == Kind::Loss("writes");
+        let lost = settings.readings().iter().position(is_lost).expect("every replication mode reports lost writes");
+        Data {
+            lost: lost as u8,
+            archive: backups.map(Archive::new),
+            schema: SchemaVersions::default(),
+            migrating: BTreeSet::new(),
+            table: TableLock::default(),
+            locked_until: Time::ZERO,
+            service,
+            writes,
+            regions,
+            keys: settings.sharding.build(&data),
+            shards: (0..count).map(shard).collect(),
+            stopping_shards: 0,
+            is_timed: false,
+            settings: settings.clone(),
+            rows: Rows::default(),
+            waiting: BTreeMap::new(),
+            inside: BTreeMap::new(),
+            coordinators: BTreeMap::new(),
+            gone: BTreeMap::new(),
+            disks: BTreeMap::new(),
+            due: BTreeMap::new(),
+            numbers: 0,
+            fresh_read: (settings.uses().len() - 1) as u8,
+            work: BTreeMap::new(),
+        }
+    }
+
     fn later(&mut self, env: &mut Env<'_, '_>, after: SimDuration, due: Due) {
         let number = self.number();
         self.due.insert(number, due);
@@ -448,6 +313,12 @@ impl Data {
     fn record(&self, key: u64) -> u64 {
         let records = self.settings.records;
         if key / 2 > records.max(1 << 32) { 1 + key % records } else { key }
+    }
+
+    /// A task's access with the number of its record, and with one of the constants for its operation.
+    fn normalised(&self, user: &AccessContext) -> AccessContext {
+        let does = if user.does == self.fresh_read { FRESH_READ } else { user.does };
+        AccessContext { key: self.record(user.key), does, ..*user }
     }
 
     /// The shard of a key, for a client with this home region.
@@ -502,7 +373,7 @@ impl Data {
     fn begin(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let key = user.key;
         let shard = env.shard(user.replica).1;
-        if user.does == READ {
+        if matches!(user.does, READ | FRESH_READ) {
             return self.read(env, user);
         }
         let is_new = self.keys.wrote(key);
@@ -544,15 +415,20 @@ impl Data {
 
     /// Queues one operation on a replica's disk, after any blocking migration, and returns its completion time.
     fn reserve_disk(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> Time {
-        let from = self.locked_until.max(env.now);
+        self.reserve_iops(env, replica, self.locked_until.max(env.now), 1)
+    }
+
+    /// Queues operations on a replica's disk that start no earlier than `from`, and returns their completion time.
+    fn reserve_iops(&mut self, env: &Env<'_, '_>, replica: ReplicaId, from: Time, operations: u64) -> Time {
         let Some(iops) = self.settings.iops else { return from };
-        // Subtract the IOPS that range moves and backups use from those available to requests.
-        let moves = self.keys.is_busy(env.shard(replica).1);
+        // Subtract the IOPS that range moves, copies and backups use from those available to requests.
+        let shard = env.shard(replica).1;
+        let moves = self.keys.is_busy(shard) || self.shards[usize::from(shard)].is_copying(replica);
         let is_saved = self.archive.as_ref().is_some_and(|archive| archive.reads(replica));
         let copying = (u64::from(moves) + u64::from(is_saved)) * (self.settings.copy_rate.count() / COPIED_AT_ONCE);
         let left = u64::from(iops).saturating_sub(copying).max(u64::from(iops).div_ceil(10));
         let disk = self.disks.entry(replica).or_default();
-        *disk = from.max(*disk) + SimDuration::from_secs(1) / left;
+        *disk = from.max(*disk) + SimDuration::from_secs(1) / left * operations;
         *disk
     }
 
@@ -578,6 +454,10 @@ impl Data {
         if read.missed > 0 || written_since_loss.as_ref().is_some_and(|keys| !keys.contains(&user.key)) {
             env.report_effect(user, SideEffect::Stale);
             env.emit(STALE, 1);
+            if user.does == FRESH_READ {
+                env.note_mechanism(Mechanism::FailedStaleRead);
+                return Some(Outcome::Error);
+            }
         }
         self.answer_at(env, user, read.at)
     }
@@ -604,12 +484,12 @@ impl Data {
         if !matches!(write, Write::Fails(_)) {
             env.report_effect(user, SideEffect::Written);
         }
+        self.set_timer(env, shard);
         match write {
             Write::At(at) => self.answer_at(env, user, at),
             Write::Fails(outcome) => Some(outcome),
             Write::Later => {
                 self.wait(env, user);
-                self.set_timer(env, shard);
                 None
             }
         }
@@ -637,24 +517,46 @@ impl Data {
 
     /// Processes everything that is due on a shard.
     fn poll_shard(&mut self, env: &mut Env<'_, '_>, number: u16) {
-        sim_core::work::count(self.shards.len() as u64 / SHARDS_PER_WORK);
+        let index = usize::from(number);
         let is_serving = |shard: &&Shard| shard.replication.is_serving(env.now, &shard.members);
-        let serving = Serving { serving: self.shards.iter().filter(is_serving).count(), all: self.shards.len() };
-        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
+        let mut serving = Serving { serving: self.shards.len(), all: self.shards.len() };
+        // Only a shard without a leader needs the votes of the others.
+        if !is_serving(&&self.shards[index]) {
+            sim_core::work::count(self.shards.len() as u64 / SHARDS_PER_WORK);
+            serving.serving = self.shards.iter().filter(is_serving).count();
+        }
+
+        let Shard { members, replication, stops_all, .. } = &mut self.shards[index];
+        let leader = replication.leader();
         let ended = replication.look(env, members, serving);
+        let concerns_others = replication.leader() != leader && replication.is_watched_by_other_shards();
+        self.stopping_shards -= usize::from(*stops_all);
+        *stops_all = replication.stops_all(env.now);
+        self.stopping_shards += usize::from(*stops_all);
         if replication.take_emptied() {
             self.restart_empty(env, number);
         }
-        ended.into_iter().for_each(|(writer, outcome)| self.end(env, writer, outcome));
-        self.is_stopped = self.shards.iter().any(|shard| shard.replication.stops_all(env.now));
+
+        if !self.settings.volumes {
+            self.remove_replaced_leader(env, number);
+        }
+        self.advance_copies(env, number);
+        for (writer, outcome) in ended {
+            self.end(env, writer, outcome);
+        }
         self.set_timer(env, number);
+        if concerns_others {
+            self.refresh_shards(env);
+        }
     }
 
-    /// Sets a shard's timer to its next replication event.
+    /// Starts the work that is due on a shard, and sets its timer to its next event.
     fn set_timer(&mut self, env: &mut Env<'_, '_>, number: u16) {
-        let Shard { replication, timer, .. } = &mut self.shards[usize::from(number)];
-        let next = replication.next(env.now).map(|at| at.max(env.now));
-        timer.set(env, next, u64::from(number));
+        let work = self.start_work(env, number);
+        let Shard { replication, timer, copying, .. } = &mut self.shards[usize::from(number)];
+        let copies = copying.values().filter_map(Transfer::next);
+        let next = copies.chain(work).chain(replication.next(env.now)).min();
+        timer.set(env, next.map(|time| time.max(env.now)), u64::from(number));
     }
 
     /// Updates all shards after a change in connectivity or in which replicas are running.
@@ -664,71 +566,6 @@ impl Data {
         }
         (0..self.shards.len() as u16).for_each(|shard| self.poll_shard(env, shard));
     }
-
-    /// Handles the exit of a replica's process. If its pod has been deleted, its volume passes to a replacement pod
-    /// that is already running, if there is one. If the `volumes` setting is false, the deleted pod's disk is lost
-    /// instead.
-    fn stop(&mut self, env: &mut Env<'_, '_>, number: u16, replica: ReplicaId) {
-        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-        let Some(copy) = members.on(replica) else { return };
-        let member = members.get_mut(copy).expect("the entry was just looked up");
-        member.is_up = false;
-        if !env.is_gone(replica, member.identity) {
-            return;
-        }
-        if !self.settings.volumes {
-            members.remove(copy);
-            return replication.leave(env, members, copy);
-        }
-        let successor =
-            members.iter().find(|(_, member)| member.is_up && member.is_early).map(|(id, member)| (id, *member));
-        if let Some((id, successor)) = successor {
-            members.remove(id);
-            replication.leave(env, members, id);
-            *members.get_mut(copy).expect("the member with the volume exists") =
-                Member { is_early: false, ..successor };
-        }
-    }
-
-    /// Adds a replica to its shard when its process starts listening.
-    fn join(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
-        let number = env.shard(replica).1;
-        let identity = env.identity(replica);
-        let place = env.place(replica);
-        let records = self.keys.held()[usize::from(number)].records;
-        let copying = self.copy_time(records);
-        let volumes = self.settings.volumes;
-        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-        let member = Member { replica, identity, place, is_up: true, is_early: false };
-        let is_own = |(_, member): &(CopyId, &Member)| member.replica == replica && member.identity == identity;
-        let is_left = |(_, member): &(CopyId, &Member)| !member.is_up && env.is_gone(member.replica, member.identity);
-        let own = members.iter().find(is_own).map(|(id, _)| id);
-        let left: Vec<_> = members.iter().filter(is_left).map(|(id, _)| id).collect();
-        // Prefer to reuse the volume of the previous pod in this replica slot, so that no replica ends up with two
-        // volumes.
-        let is_here = |id: &&CopyId| members.get(**id).is_some_and(|member| member.replica == replica);
-        let successor = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
-        if let Some(id) = own.or(successor.copied()) {
-            let before = members.get_mut(id).expect("the entry was just looked up");
-            *before = Member { is_early: before.is_early && own.is_some(), ..member };
-            return;
-        }
-        for id in &left {
-            members.remove(*id);
-            replication.leave(env, members, *id);
-        }
-        let is_there = members.iter().any(|(id, _)| replication.is_whole(env.now, id));
-        if !is_there && env.now > Time::ZERO {
-            self.lose(env, number..number + 1, false);
-        }
-        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-        let whole_at = if is_there && env.now > Time::ZERO { env.now + copying } else { env.now };
-        let id = members.add(Member { is_early: volumes && env.now > Time::ZERO, ..member });
-        replication.join(env, members, id, whole_at);
-        if whole_at > env.now {
-            self.later(env, whole_at.since(env.now), Due::Synced(number));
-        }
-    }
 }
 
 fn admission_for(outcome: Outcome) -> Admission {
@@ -737,7 +574,7 @@ fn admission_for(outcome: Outcome) -> Admission {
 
 impl ComponentModel for Data {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        let user = &AccessContext { key: self.record(user.key), ..*user };
+        let user = &self.normalised(user);
         match user.does {
             TRANSACTION => {
                 if let Some((_, times)) = self.inside.get_mut(&user.task.word()) {
@@ -754,11 +591,12 @@ impl ComponentModel for Data {
             _ => {}
         }
         self.keys.asked(env.now, user.key);
-        env.emit_for_shard(env.shard(user.replica).1, if user.does == READ { READS } else { WRITES }, 1);
+        env.emit_for_shard(env.shard(user.replica).1, if user.does == WRITE { WRITES } else { READS }, 1);
         if self.queues_behind_migration(env, user) {
             return Admission::Wait;
         }
-        let at = self.reserve_disk(env, user.replica);
+        let delivered = self.shards[usize::from(env.shard(user.replica).1)].replication.delivers_from(env, user);
+        let at = self.reserve_disk(env, user.replica).max(delivered);
         if at > env.now {
             self.wait(env, user);
             self.later(env, at.since(env.now), Due::Begin(user.task.word()));
@@ -775,7 +613,7 @@ impl ComponentModel for Data {
     }
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _: bool) {
-        let user = &AccessContext { key: self.record(user.key), ..*user };
+        let user = &self.normalised(user);
         if user.does == TRANSACTION {
             if let Some(id) = self.exit_transaction(user) {
                 self.release_table(env, id);
@@ -821,11 +659,7 @@ impl ComponentModel for Data {
                 self.balance(env);
                 self.balance_later(env, self.settings.sharding.moves());
             }
-            Due::Synced(number) => {
-                let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-                replication.changed(env, members);
-                self.emit_copies(env, number);
-            }
+            Due::Work(id) => self.continue_work(env, id),
             Due::Backup(step) => self.step(env, step),
             Due::Migrated(version, expands) => self.finish_migration(env, version, expands),
             Due::LockTimeout(version) => self.end_lock_wait(env, version),
@@ -840,6 +674,11 @@ impl ComponentModel for Data {
         }
         if event == ProcessEvent::Listens && !self.gone.is_empty() {
             self.recover(env, replica);
+        }
+        if event == ProcessEvent::Ended {
+            for shard in &mut self.shards {
+                shard.replication.process_ended(env, replica);
+            }
         }
         if service != self.service {
             return;
@@ -876,8 +715,30 @@ impl ComponentModel for Data {
         }
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         replication.changed(env, members);
+        let concerns_others = replication.is_watched_by_other_shards() && env.now > Time::ZERO;
         self.emit_copies(env, number);
         self.poll_shard(env, number);
+        if concerns_others {
+            self.refresh_shards(env);
+        }
+    }
+
+    fn finish_cpu_work(&mut self, env: &mut Env<'_, '_>, id: u32) {
+        self.continue_work(env, id);
+    }
+
+    fn switch_over(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
+        let number = env.shard(replica).1;
+        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
+        if let Some(copy) = members.on(replica) {
+            replication.switch_over(env, members, copy);
+            self.poll_shard(env, number);
+        }
+    }
+
+    fn is_leader(&self, replica: ReplicaId) -> bool {
+        let mut leaders = self.shards.iter().filter_map(|shard| shard.members.get(shard.replication.leader()?));
+        leaders.any(|member| member.replica == replica)
     }
 
     /// Starts moving data to the shards that are still empty.
@@ -926,16 +787,23 @@ impl ComponentModel for Data {
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        self.unfinished_rto(now)
+        let of_shards = self.shards.iter().flat_map(|shard| shard.replication.unfinished(now));
+        of_shards.chain(self.unfinished_rto(now)).collect()
     }
 
-    fn answers(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery) -> (u16, EligibleReplicas) {
+    fn route(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery, client: Client) -> (u16, EligibleReplicas) {
         let number = query.shard.unwrap_or_else(|| self.shard_of(query.key, query.home));
-        let Shard { members, replication, .. } = &self.shards[usize::from(number)];
-        if self.is_stopped {
+        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
+        if self.stopping_shards > 0 {
             return (number, EligibleReplicas::Nobody);
         }
-        (number, replication.answers(env.now, members, self.writes.contains(&query.endpoint)))
+        (number, replication.route(env, members, client, self.writes.contains(&query.endpoint)))
+    }
+
+    fn call_failed(&mut self, now: Time, query: &RoutingQuery, client: Client, outcome: Outcome) {
+        let number = query.shard.unwrap_or_else(|| self.shard_of(query.key, query.home));
+        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
+        replication.call_failed(now, members, client, self.writes.contains(&query.endpoint), outcome);
     }
 
     fn check(&self) {

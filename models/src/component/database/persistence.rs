@@ -5,8 +5,8 @@
 //!
 //! Source: `save` and `appendonly` in redis.conf of Redis 7.0, and a measurement of a master's restart in Redis 8.8.
 //!
-//! Not modelled: the time to write or load a snapshot, the time of the full sync after a restart, and the last second
-//! of writes that `appendfsync everysec` loses in a power failure. The replicas of a shard take their snapshots at the
+//! Not modelled: the time to write or load a snapshot, the time in which followers copy a restarted leader, and the
+//! last second of writes that `appendfsync everysec` loses in a power failure. The replicas of a shard take their snapshots at the
 //! same times, and the run starts just after one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use super::log_replication::Position;
 
 /// Persistence: the data that a replica still has after its process restarts, as in Redis 7.0.
 ///
-/// Limitations: snapshots, and the full sync after a restart, take no time. All replicas of a shard take their
+/// Limitations: snapshots take no time, and followers copy a restarted leader at once. All replicas of a shard take their
 /// snapshots together. `appendfsync everysec` is not modelled. A restarted leader also rolls back the followers that it
 /// cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -85,8 +85,6 @@ pub(super) struct SavedData {
     leaving: BTreeSet<CopyId>,
     /// The position from which each stopped replica will restart.
     stopped: BTreeMap<CopyId, Position>,
-    /// Replicas that restarted without any data and have not synced with a leader since.
-    empty: BTreeSet<CopyId>,
 }
 
 impl SavedData {
@@ -125,22 +123,12 @@ impl SavedData {
         if is_leader {
             self.snapshot = (now, position);
         }
-        if self.save.is_empty() {
-            self.empty.insert(copy);
-        }
         Some(position)
-    }
-
-    /// Returns whether the replica was marked as having restarted without data, and clears that mark. Called when the
-    /// replica is the leader or has synced with the leader.
-    pub(super) fn take_empty(&mut self, copy: CopyId) -> bool {
-        self.empty.remove(&copy)
     }
 
     /// Forgets a removed replica, so that its id can be reused.
     pub(super) fn remove(&mut self, copy: CopyId) {
         self.leaving.remove(&copy);
         self.stopped.remove(&copy);
-        self.empty.remove(&copy);
     }
 }

@@ -1,8 +1,10 @@
 //! What validation and analysis know about a database.
 
-use super::Database;
-use super::failover::Failover;
-use super::replication::{Leader, Reads, Replication};
+use super::failover::clients::Clients;
+use super::failover::kinds::Failover;
+use super::replication::kinds::Replication;
+use super::replication::leader::{Leader, Reads};
+use super::settings::Database;
 use super::shards::Sharding;
 use crate::component::properties::{HostedData, Primary, Properties};
 
@@ -20,8 +22,13 @@ pub(super) fn of(database: &Database) -> Properties {
 fn primary(leader: &Leader) -> Primary {
     let heartbeat_timeout = match &leader.failover {
         Failover::Raft(raft) => Some(raft.0.election_timeout.0),
-        Failover::RedisCluster(cluster) => Some(cluster.node_timeout),
-        Failover::Manual(_) | Failover::After(_) | Failover::Lease(_) => None,
+        _ => None,
     };
-    Primary { serves_all_reads: leader.reads == Reads::Leader, heartbeat_timeout }
+    Primary {
+        serves_all_reads: leader.reads == Reads::Leader,
+        heartbeat_timeout,
+        assumes_fencing: leader.fencing.is_none() && matches!(leader.failover, Failover::After(_)),
+        notifies_clients: leader.preset().clients == Clients::Notified,
+        apply: leader.apply,
+    }
 }

@@ -440,10 +440,11 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
             }
             stays = user.does != SESSION;
         }
-        // Do not reuse a connection to a former primary, which closes its connections when it becomes a follower.
+        // Do not reuse a connection to a fenced primary, which closes its connections when it becomes a follower.
         let primary = env.primary(common.config.to).filter(|_| !env.keeps_former_primary());
-        let is_reusable =
-            lent.is_none_or(|(id, to)| env.connections().take_back(id) && primary.is_none_or(|leader| leader == to));
+        let is_reusable = lent.is_none_or(|(id, to)| {
+            env.connections().take_back(id) && primary.is_none_or(|leader| leader == to || env.is_unfenced(to))
+        });
         if stays {
             return pool.handle(env, common, Event::GivesBack { client: id, is_sound: is_reusable });
         }

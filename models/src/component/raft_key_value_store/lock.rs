@@ -7,7 +7,8 @@
 //!
 //! If a service elects a leader, its replicas campaign as soon as they accept requests. Callers' load balancers learn
 //! the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its lease
-//! expires. If a database finds the elected replica unfit to lead, the replica releases the lock, and campaigns again
+//! expires, and leads on if it restarts before that.
+//! If a database finds the elected replica unfit to lead, the replica releases the lock, and campaigns again
 //! after a third of the lease.
 //!
 //! As in etcd, no lease expires while the store has no Raft leader, and a new Raft leader resets all leases. A
@@ -47,6 +48,8 @@ pub(super) struct Locks {
 #[derive(Clone, Debug)]
 struct Claim {
     client: Client,
+    /// The identity of the client's pod.
+    pod: u64,
     holder: Holder,
     /// When the lease expires, if this claim holds the lock.
     until: Time,
@@ -86,6 +89,7 @@ impl StoreState {
         let holder = if has_left { Holder::Left } else { Holder::Alive };
         let claim = Claim {
             client,
+            pod: env.identity(client.replica),
             holder,
             until: Time::MAX,
             missed: 0,
@@ -258,6 +262,9 @@ impl StoreState {
         }
         let key = hash_words(&[ELECTION, u64::from(service.0), u64::from(upstream)]);
         let client = Client { task: None, does: CAMPAIGN, replica, key };
+        if self.resume_claim(env, client) {
+            return;
+        }
         if env.now > Time::ZERO || self.locks.queues.contains_key(&key) {
             return self.call(env, client);
         }
@@ -265,6 +272,24 @@ impl StoreState {
         self.last_id += 1;
         self.join(env, self.last_id, client, false);
         env.elect(replica);
+    }
+
+    /// Gives a leader that has restarted its lock back, if that has not expired. The lock names the pod, not the process.
+    fn resume_claim(&mut self, env: &mut Env<'_, '_>, client: Client) -> bool {
+        let first = self.locks.queues.get(&client.key).and_then(VecDeque::front);
+        let Some(claim) = first.and_then(|id| self.locks.claims.get_mut(id)) else { return false };
+
+        let is_own = claim.pod == env.identity(client.replica) && matches!(claim.holder, Holder::Dead(_));
+        if !is_own || claim.until <= env.now {
+            return false;
+        }
+        *claim = Claim { client, holder: Holder::Alive, missed: 0, has_stepped_down: true, ..claim.clone() };
+        let id = *first.expect("the claim is the first in its queue");
+        if let Some(timer) = claim.lease_timer.take() {
+            env.cancel(timer);
+        }
+        self.check_lease(env, id);
+        true
     }
 
     /// Releases the leader lock of a replica that has given up the leadership, for example because its database found

@@ -27,8 +27,20 @@ pub enum Mechanism {
     LockQueue { database: ComponentId, holder: ServiceId },
     /// A write reaches a replica of this database that is no longer its primary.
     FormerPrimary(ComponentId),
-    /// This database fails over while the process of its former primary keeps running.
+    /// This database fails over and fences its former primary at once, whose process keeps running.
     RunningPrimaryReplaced(ComponentId),
+    /// A former primary of this database acknowledges a write beside its successor.
+    TwoPrimaries(ComponentId),
+    /// This database promotes a follower that lacks acknowledged writes.
+    LossyFailover(ComponentId),
+    /// A primary of this database refuses a write, because it hears too few of the others.
+    IsolatedPrimary(ComponentId),
+    /// The leader of this database runs, but its watchers get no reply in time.
+    UnansweredPings(ComponentId),
+    /// The leader of this database has restarted without some of its writes, and leads on.
+    LeaderWithoutData(ComponentId),
+    /// A `fresh_read` of this database fails, because its replica lacks a write.
+    FailedStaleRead(ComponentId),
     /// A member of this store needs another snapshot as soon as it has restored one.
     SnapshotLoop(ComponentId),
     /// The members of this store that have restored a snapshot have caught up with the log, or have stopped.

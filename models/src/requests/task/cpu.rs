@@ -68,6 +68,9 @@ impl World {
                 self.requests.tasks[id].at += 1;
                 self.run_last(cx, id);
             }
+            Some(Job::Component(component, id)) => {
+                self.with_component(cx, component, |component, env| component.finish_cpu_work(env, id));
+            }
             Some(Job::Startup { is_last: true }) => {
                 // Start listening only if the container is still running, and is not being stopped.
                 if let Some(pod) = self.servers[replica_id].pod

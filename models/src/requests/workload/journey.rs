@@ -6,7 +6,7 @@
 use gameday_algorithms::ids::{CallId, SiteId, WorkloadId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::RegionId;
-use gameday_algorithms::spec::{OnError, Visit};
+use gameday_algorithms::spec::{OnError, StepKey, Visit};
 use sim_core::sim::Cx;
 use sim_core::{Draw, EventHandle, Ratio, Recordings, RequestRng, Sampler, SimDuration, Time};
 
@@ -33,6 +33,7 @@ pub(super) struct Journeys {
 struct Step {
     site: SiteId,
     priority: u8,
+    key: StepKey,
     next: Vec<(f64, Option<usize>)>,
     think: Sampler,
     patience: Option<Sampler>,
@@ -58,6 +59,8 @@ struct User {
     /// The seed of the latest request.
     seed: RequestRng,
     key: u64,
+    /// The key of the latest request.
+    step_key: u64,
     region: RegionId,
     /// The user's number in a closed workload.
     client: u32,
@@ -124,6 +127,7 @@ impl Workload {
             steps.push(Step {
                 site: sites[index],
                 priority: step.priority.unwrap_or(self.priority),
+                key: step.key.unwrap_or_default(),
                 next: visit.transitions(index),
                 think: think.sampler(recordings),
                 patience: step
@@ -297,9 +301,13 @@ impl World {
         client: ClientNumber,
         mut rng: RequestRng,
     ) {
-        let workload = &mut self.requests.workloads[id];
+        let Requests { workloads, new_keys, .. } = &mut self.requests;
+        let workload = &mut workloads[id];
+        let unique = rng.next_u64();
+        let key = workload.keys.as_ref().map_or(unique, |keys| keys.draw(&mut RequestRng::new(unique), new_keys));
         let user = User {
-            key: rng.next_u64(),
+            key,
+            step_key: key,
             region: workload.origins.pick(&mut rng),
             rng,
             seed: rng,
@@ -354,10 +362,17 @@ impl World {
         user.attempts += 1;
         user.call = Some(calls.next_id());
 
-        let User { seed, key, region, .. } = *user;
-        let Step { site, priority, .. } = *step;
+        let User { seed, key: own_key, step_key, region, attempts, .. } = *user;
+        let Step { site, priority, key, .. } = *step;
         let mut rng = seed.branch(0);
-        let key = workloads[id].keys.as_ref().map_or(key, |keys| keys.draw(&mut rng, new_keys));
+        let key = match (key, &workloads[id].keys) {
+            (StepKey::User, _) => own_key,
+            (StepKey::New, Some(keys)) if attempts == 1 => keys.draw(&mut rng, new_keys),
+            (StepKey::New, None) if attempts == 1 => rng.next_u64(),
+            (StepKey::New | StepKey::Previous, _) => step_key,
+        };
+        workloads[id].journeys().users[number as usize].step_key = key;
+
         let client = RequestClient { workload: id, number: ClientNumber::user(number), priority };
         let call = CallRecord::new(Origin::Workload(id), site, client_place(region), seed, cx.now);
         workloads[id].started += 1;

@@ -63,7 +63,7 @@ impl Analysis<'_> {
 
     /// The `ttl` of a cache, if lookups found expired entries for much of the period.
     fn steady_expiry(&self, id: ComponentId) -> Option<Evidence> {
-        let Component::Cache(cache) = &self.layout.scenario.components[usize::from(id.0)] else { return None };
+        let cache = self.properties_of(id).cache?;
         let times = self.measure.cluster.mechanisms.get(&Mechanism::ExpiredEntry(id))?;
         let within = self.time(self.during.start)..=self.time(self.during.end);
 

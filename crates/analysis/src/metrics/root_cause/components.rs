@@ -33,7 +33,9 @@ impl Analysis<'_> {
     /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
         let is_wait = kind == Kind::Wait;
-        if is_wait && self.explain_lock_queue(chain, id) || !is_wait && self.explain_former_primary(chain, id) {
+        if is_wait && self.explain_lock_queue(chain, id)
+            || !is_wait && (self.explain_refusals(chain, id) || self.explain_former_primary(chain, id))
+        {
             return;
         }
         // Do not blame the component's load for these kinds of failure, because such requests never reached it.

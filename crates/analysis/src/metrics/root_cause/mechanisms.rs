@@ -20,6 +20,26 @@ impl Analysis<'_> {
         all.find_map(|(own, times)| select(*own).filter(|_| times.iter().any(|at| within.contains(&at.as_secs_f64()))))
     }
 
+    pub(super) fn was_at_work(&self, mechanism: Mechanism) -> bool {
+        self.mechanism(|other| (other == mechanism).then_some(())).is_some()
+    }
+
+    /// Extends `chain` if a database rejects writes to protect them, or reads that would be stale.
+    pub(super) fn explain_refusals(&self, chain: &mut Chain, id: ComponentId) -> bool {
+        let at = Part::Component(id);
+        let database = name(self.layout, at);
+        let (kind, claim, fact) = if self.was_at_work(Mechanism::FailedStaleRead(id)) {
+            let claim = format!("reads of {database} fail on replicas that lack an acknowledged write");
+            ("replica lag", claim, "a `fresh_read` fails if it is stale")
+        } else if self.was_at_work(Mechanism::IsolatedPrimary(id)) {
+            let claim = format!("a primary of {database} refuses writes, because it reaches too few other replicas");
+            ("isolated primary", claim, "a failover could lose those writes")
+        } else {
+            return false;
+        };
+        chain.push(self.finding(kind, at, claim, vec![Evidence::Seen(fact.to_owned())]), at)
+    }
+
     /// Extends `chain` if the queries of a database wait behind a migration.
     pub(super) fn explain_lock_queue(&self, chain: &mut Chain, id: ComponentId) -> bool {
         let holder = self.mechanism(|own| match own {
@@ -38,7 +58,7 @@ impl Analysis<'_> {
         let at = Part::Component(id);
         let claim = format!("clients keep writing to the former primary of {}", name(self.layout, at));
         let evidence = vec![Evidence::Seen("it is read-only since the failover".to_owned())];
-        self.mechanism(|own| (own == Mechanism::FormerPrimary(id)).then_some(())).is_some()
+        self.was_at_work(Mechanism::FormerPrimary(id))
             && chain.push(self.finding("former primary", at, claim, evidence), at)
     }
 

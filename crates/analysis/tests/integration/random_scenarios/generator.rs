@@ -61,7 +61,7 @@ impl Generator {
             ),
             ("ByRegion", 0),
         ];
-        const REPLICATIONS: [(&str, usize); 13] = [
+        const REPLICATIONS: [(&str, usize); 17] = [
             ("Leader", 1),
             ("Leader(reads: Any, apply: \"20ms\", failover: After(\"3s\"))", 1),
             ("Leader(commit: Off, reads: Within(\"100ms\"), failover: RedisCluster(node_timeout: \"1s\"))", 1),
@@ -70,6 +70,13 @@ impl Generator {
             ("Leader(synchronous: Majority, reads: Any, failover: Raft)", 2),
             ("Leader(synchronous: Majority, commit: Applied, failover: Raft(pre_vote: false))", 2),
             ("Leader(failover: RedisCluster(node_timeout: \"2s\", require_full_coverage: false))", 1),
+            ("Leader(failover: Sentinel(down_after: \"1s\", quorum: 1, failover_timeout: \"2s\"), reads: Any)", 2),
+            ("Leader(failover: Sentinel(down_after: \"300ms\", separate: true), persistence: Off, hand_over: true)", 1),
+            ("Leader(failover: Sentinel(down_after: \"1s\", failover_timeout: \"2s\"), min_replicas_to_write: 1)", 3),
+            (
+                "Leader(synchronous: Any(1), failover: After(\"1s\"), fencing: After(\"5s\"), clients: StayUntilError)",
+                2,
+            ),
             ("Quorum", 2),
             ("Quorum(write: 1, read: 1, local: true, conflicts: Merge)", 1),
             ("Quorum(write: 1, read: 2, conflicts: Siblings)", 2),

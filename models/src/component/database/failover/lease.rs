@@ -1,14 +1,15 @@
 //! Failover by leader lease: the replica that holds a lock in a store is the leader, as with Patroni for PostgreSQL.
 //!
 //! A failed leader's lease must expire before another replica takes over. A leader that cannot renew its lease steps
-//! down before it expires. See [`Store`](crate::component::Store).
+//! down before it expires, but one that is paused accepts writes for a moment when it resumes. See
+//! [`Store`](crate::component::Store).
 //!
 //! The store offers a free lock to the replicas in turn, and [`LeaderRace`] decides whether each accepts it. A replica
 //! declines if it lags by more than `maximum_lag_on_failover`, or if it can reach a replica that has more of the log.
 //! The lag is measured against the position that the leader last published, so a failover can also lose the writes made
 //! since then.
 //!
-//! Source: `is_lagging` and `_is_healthiest_node` in ha.py of Patroni 4.1.
+//! Source: `is_lagging`, `_is_healthiest_node` and `process_healthy_cluster` in ha.py of Patroni 4.1.
 //!
 //! Not modelled: `synchronous_mode`, failsafe mode, failover priorities, timeline checks and `patronictl failover`.
 
@@ -18,8 +19,16 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 
+use super::clients::Clients;
+use super::fencing::Fencing;
+use super::preset::{EmptyLeader, Preset, Rejoin};
 use super::{Promote, Settings, Verdict, View};
 use crate::component::database::CopyId;
+
+/// How long Patroni and PostgreSQL take from a free lock to the first write, as measured for a switchover.
+const PROMOTION: SimDuration = SimDuration::from_millis(1_500);
+/// How long Patroni takes to notice that it has lost the lock during a pause, and to stop PostgreSQL.
+const DEMOTION: SimDuration = SimDuration::from_millis(200);
 
 /// Name of the `Store` component that holds the leader lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,6 +38,16 @@ pub struct Lease(pub String);
 impl Settings for Lease {
     fn elected_by(&self) -> Option<&str> {
         Some(&self.0)
+    }
+
+    fn preset(&self) -> Preset {
+        Preset {
+            promotion: PROMOTION,
+            fencing: Fencing::After(DEMOTION),
+            clients: Clients::StayUntilError,
+            rejoin: Rejoin { empty_leader: EmptyLeader::Follows, ..Rejoin::default() },
+            ..Preset::default()
+        }
     }
 
     fn build(&self) -> Box<dyn Promote> {

@@ -1,47 +1,42 @@
-//! Failover strategies, which choose a new leader for a shard that has lost its leader.
+//! Failover: how a shard that has lost its leader gets a new one. It consists of these parts:
 //!
-//! A promoted follower has only the writes that reached it. Writes that the old leader acknowledged but had not
-//! replicated are lost. Waiting longer does not reduce that loss, but is safer if the leader may return. The strategies
-//! differ in when a follower is promoted and in which followers are eligible.
+//! | Part | Module |
+//! |---|---|
+//! | Watchers notice that the leader does not answer. | `detection.rs` |
+//! | A successor is chosen and promoted. | One [`Promote`] for each strategy |
+//! | The former leader stops accepting writes, sooner or later. | `fencing.rs` |
+//! | Clients find the new leader. | `clients.rs` |
+//! | A replica that returns rewinds, copies everything, or leads without data. | `preset.rs` |
 //!
-//! Each strategy is a state machine that is given a view of the shard. A new one is built for each loss of a leader.
+//! A strategy is a preset of those parts. A promoted follower has only the writes that reached it. Writes that the old
+//! leader acknowledged but had not replicated are lost.
 
+pub(crate) mod clients;
+pub(super) mod detection;
+pub(crate) mod fencing;
 mod fixed_delay;
+pub(crate) mod kinds;
 mod lease;
 mod manual;
+pub(super) mod preset;
 mod raft;
 mod redis_cluster;
 mod redis_gossip;
+pub(crate) mod sentinel;
 
 use dyn_clone::DynClone;
 pub use fixed_delay::After;
 pub(super) use lease::LeaderRace;
 pub use lease::Lease;
 pub use manual::Manual;
+use preset::Preset;
 pub use raft::Raft;
 pub use redis_cluster::RedisCluster;
-use sim_core::{RequestRng, SettingsError, Time, strategies};
+use sim_core::{RequestRng, SettingsError, Time};
 
 use super::CopyId;
-
-strategies! {
-    /// Failover strategy: how a shard gets a new leader when its leader fails.
-    ///
-    /// Limitations: `Lease` omits Patroni's `synchronous_mode`, failsafe mode, failover priorities and timeline checks.
-    /// No operator action promotes a replica that exceeds `maximum_lag_on_failover`.
-    pub enum Failover: Settings {
-        /// No automatic failover: the shard waits for its leader to return.
-        Manual(Manual),
-        /// Promotes the most up-to-date follower after a fixed delay, like an operator or a managed service.
-        After(After),
-        /// Promotes the most up-to-date follower when the leader's lock in a `Store` expires, like Patroni 4.1.
-        Lease(Lease),
-        /// Raft election among the replicas after the election timeout, as in etcd, CockroachDB and TiKV.
-        Raft(Raft),
-        /// Redis Cluster 7.0 failover: the masters agree that the leader has failed, then vote for a replica.
-        RedisCluster(RedisCluster),
-    }
-}
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use crate::released::database::Failover;
 
 /// The settings of a failover strategy.
 pub trait Settings {
@@ -70,6 +65,12 @@ pub trait Settings {
         1
     }
 
+    /// Returns the other parts of the failover. The default is an ideal failover.
+    #[doc(hidden)]
+    fn preset(&self) -> Preset {
+        Preset::default()
+    }
+
     /// Builds the state machine for one loss of a leader, from validated settings.
     fn build(&self) -> Box<dyn Promote>;
 }
@@ -81,6 +82,12 @@ pub trait Promote: DynClone {
     /// Called when the leader is lost, at the time requested with [`Verdict::Again`], and whenever the shard's state
     /// may have changed.
     fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict;
+
+    /// Whether the failover is so far along that it goes on even if the leader returns.
+    #[doc(hidden)]
+    fn goes_ahead(&self, _now: Time) -> bool {
+        false
+    }
 
     /// Whether all other shards currently reject requests too, because this shard has no leader.
     fn stops_all(&self, _now: Time) -> bool {
@@ -99,9 +106,9 @@ pub struct View<'a> {
     pub copies: &'a [Candidate],
     /// The number of replicas of the shard, including the lost leader and those that are down.
     pub all: usize,
-    /// The number of shards whose leader is up and reachable.
+    /// The number of voters that are up and take the leader for failed. In Redis Cluster, the voters are the masters.
     pub masters_reached: usize,
-    /// The number of shards, including this one.
+    /// The number of voters, including those that are down.
     pub masters: usize,
 }
 

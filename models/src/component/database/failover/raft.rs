@@ -14,6 +14,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward_check};
 
+use super::preset::{EmptyLeader, Preset, Rejoin};
 use super::{Promote, Settings, Verdict, View};
 
 /// Failover by Raft election, with these heartbeat and election settings.
@@ -47,6 +48,10 @@ impl Settings for Raft {
 
     fn hands_over(&self) -> bool {
         true
+    }
+
+    fn preset(&self) -> Preset {
+        Preset { rejoin: Rejoin { empty_leader: EmptyLeader::Follows, ..Rejoin::default() }, ..Preset::default() }
     }
 
     fn build(&self) -> Box<dyn Promote> {

@@ -10,12 +10,13 @@
 //!    old.
 //!
 //! Failover needs a majority of all masters, counting the failed one, so a cluster with two masters cannot fail over.
-//! By default, all shards reject requests from step 1 until the shard has a new master.
+//! By default, all shards reject requests from step 1 until the shard has a new master. A master that reaches no majority
+//! for the node timeout refuses writes. One that has been replaced learns so from the first message that it reads.
 //!
 //! Source: `clusterHandleSlaveFailover`, `clusterSendFailoverAuthIfNeeded` and `clusterUpdateState` in cluster.c of
 //! Redis 7.0.15, and measurements of that version with three masters and three replicas.
 //!
-//! Not modelled: manual failover, and replica migration to a master that has no replicas.
+//! Not modelled: replica migration to a master that has no replicas.
 
 use std::collections::BTreeMap;
 
@@ -23,15 +24,19 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
+use super::clients::Clients;
+use super::fencing::Fencing;
+use super::preset::{EmptyLeader, Preset, Rejoin, Watchers};
 use super::redis_gossip::until_failed;
+use super::sentinel::SYNC_DELAY;
 use super::{Promote, Settings, Verdict, View};
 use crate::component::database::CopyId;
 
 /// Redis Cluster failover, as in Redis 7.0. Fields are named after the settings in redis.conf. A master that restarts
 /// before the failover keeps its role, with only the data that `persistence` saved.
 ///
-/// Limitations: manual failover and replica migration are not modelled. Failure detection ignores network latency, the
-/// expiry of failure reports and simultaneous failures of other nodes. For a cluster of more than 48 nodes, the
+/// Limitations: replica migration is not modelled. The gossip about a failure ignores network latency, the expiry of
+/// failure reports and simultaneous failures of other nodes. For a cluster of more than 48 nodes, the
 /// detection time is sampled from one of about 48.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -92,6 +97,23 @@ impl Settings for RedisCluster {
 
     fn shards_min(&self) -> u16 {
         3
+    }
+
+    fn preset(&self) -> Preset {
+        Preset {
+            watchers: Watchers::OtherLeaders,
+            ping_every: Some((self.node_timeout / 2).min(SimDuration::from_secs(1))),
+            fencing: Fencing::After(SimDuration::ZERO),
+            isolation_timeout: Some(self.node_timeout),
+            clients: Clients::StayUntilError,
+            rejoin: Rejoin {
+                copies_everything: true,
+                copy_delay: SYNC_DELAY,
+                promotes_outdated: false,
+                empty_leader: EmptyLeader::LeadsWithVolume,
+            },
+            ..Preset::default()
+        }
     }
 
     fn build(&self) -> Box<dyn Promote> {
@@ -157,6 +179,12 @@ impl Promote for Election {
             self.election_times.insert(id, now + ballot.max(BALLOT_MIN).scale(2.0) + election_delay(id, &valid, rng));
         }
         Verdict::Again(Time::MAX)
+    }
+
+    fn goes_ahead(&self, now: Time) -> bool {
+        // The others clear the FAIL flag of a master that has returned only after twice the node timeout.
+        let is_in_time = |time: &Time| *time < self.fails_at + self.settings.node_timeout * 2;
+        self.fails_at <= now && self.election_times.values().any(is_in_time)
     }
 
     fn stops_all(&self, now: Time) -> bool {

@@ -165,7 +165,14 @@ impl Replicate for Leaderless {
         self.whole_at.resize(members.len(), Time::ZERO);
         self.away.resize(members.len(), false);
         self.whole_at[copy.index()] = whole_at;
-        self.rejoin(env, copy, whole_at.since(env.now));
+        self.away[copy.index()] = whole_at > env.now;
+        if whole_at <= env.now {
+            self.rejoin(env, copy, SimDuration::ZERO);
+        }
+    }
+
+    fn finish_copy(&mut self, now: Time, copy: CopyId) {
+        self.whole_at[copy.index()] = now;
     }
 
     fn is_whole(&self, now: Time, copy: CopyId) -> bool {

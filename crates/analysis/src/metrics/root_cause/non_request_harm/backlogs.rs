@@ -52,8 +52,8 @@ impl<'a> Analysis<'a> {
 
     pub(super) fn why_backlog(&self, id: ComponentId) -> Chain {
         let (at, settings) = self.settings_of(id);
-        if let Component::Database(database) = settings {
-            return self.why_followers_lag(id, database);
+        if settings.properties().data.is_some() {
+            return self.why_followers_lag(id);
         }
         let readings = self.readings_of(id);
         let series = settings.harms().into_iter().find_map(|signal| match signal {

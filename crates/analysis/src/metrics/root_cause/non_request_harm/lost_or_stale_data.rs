@@ -1,13 +1,11 @@
 //! Explains lost writes, stale reads and replication lag.
 
 use gameday_spec::layout::Caller;
-use models::chaos::{Hits, Named};
+use models::chaos::{Hits, Named, Settings};
 use models::component::ComponentId;
-use models::component::database::replication::Replication;
-use models::component::database::{Database, Persistence};
-use models::requests::attribution::Part;
+use models::requests::attribution::{Mechanism, Part};
 use models::service::ServiceId;
-use models::spec::Component;
+use models::spec::Prerequisite;
 use sim_core::metric;
 
 use super::{Chain, Finding, LOOKBACK, duration, rise};
@@ -21,45 +19,79 @@ impl Analysis<'_> {
         if self.is_restored(id) {
             return finding("restore", format!("{at} was restored from a backup that lacks later writes")).root();
         }
-        if self.was_applied(&|named| matches!(named, Named::Emptied(name) if name == at)) {
+        if self.was_applied(&|what| matches!(what.names(), Named::Emptied(name) if name == at)) {
             return finding("flush", format!("a fault destroyed the contents of {at}")).root();
         }
         let recent = self.looking_back(LOOKBACK);
         let hosts = self.hosts(id);
         let outage = || hosts.iter().find_map(|host| recent.outage(*host)).map(Finding::root).unwrap_or_default();
-        let is_volatile = |replication: &Replication| match replication {
-            Replication::Leader(leader) => leader.effective_persistence() != Persistence::AppendOnly,
-            _ => false,
-        };
-        match settings {
-            Component::Database(database) if is_volatile(&database.replication) && !recent.has_election(&hosts) => {
-                let claim = format!("a leader of {at} restarted without its unsaved data and kept its role");
-                finding("restart without persistence", claim).or_deeper(outage())
-            }
-            Component::Database(_) if self.count_of(id, metric::DESTROYED) > self.count_of(id, metric::LOST) => {
-                finding("lost replicas", format!("a shard of {at} lost all of its replicas")).or_deeper(outage())
-            }
-            Component::Database(database) => match &database.replication {
-                Replication::Leader(_) => {
-                    let claim = format!("{at} failed over to a replica that had not received all acknowledged writes");
-                    finding("failover", claim).or_deeper(outage())
-                }
-                Replication::Quorum(_) if self.count_of(id, "conflicts") > 0.0 => {
-                    let claim = format!("concurrent writes to {at} overwrite each other (last writer wins)");
-                    let partition = hosts.iter().find_map(|host| self.network_fault(*host));
-                    finding("write conflict", claim).or_deeper(partition.map(Finding::root).unwrap_or_default())
-                }
-                _ => finding("lost replicas", format!("{at} lost the only replicas of some writes")).because(outage()),
-            },
-            Component::Cache(_) => {
-                let claim = format!("{at} acknowledges writes before they reach the origin (write-behind)");
-                let calls = hosts.iter().flat_map(|host| self.sites(&|caller, _| caller == Caller::Service(*host)));
-                let failing: Vec<_> = calls.filter(|site| self.failed_attempts(&[*site]) > 0.0).collect();
-                let origin = Some(self.explain_calls(&failing)).filter(|(why, _)| !why.chain.is_empty());
-                finding("write-behind", claim).or_deeper(origin.unwrap_or_else(outage))
-            }
-            _ => outage(),
+        let properties = settings.properties();
+        if properties.cache.is_some() {
+            let claim = format!("{at} acknowledges writes before they reach the origin (write-behind)");
+            let calls = hosts.iter().flat_map(|host| self.sites(&|caller, _| caller == Caller::Service(*host)));
+            let failing: Vec<_> = calls.filter(|site| self.failed_attempts(&[*site]) > 0.0).collect();
+            let origin = Some(self.explain_calls(&failing)).filter(|(why, _)| !why.chain.is_empty());
+            return finding("write-behind", claim).or_deeper(origin.unwrap_or_else(outage));
         }
+        let Some(data) = properties.data else { return outage() };
+
+        let destroyed = self.count_of(id, metric::DESTROYED);
+        if self.was_at_work(Mechanism::TwoPrimaries(id)) && destroyed == 0.0 {
+            return self.two_primaries(id).or_deeper(self.why_failed_over(id).unwrap_or_else(outage));
+        }
+        if self.was_at_work(Mechanism::LeaderWithoutData(id)) {
+            let claim = format!("a leader of {at} restarted without its unsaved data and kept its role");
+            return finding("restart without persistence", claim).or_deeper(outage());
+        }
+        if destroyed > self.count_of(id, metric::LOST) {
+            return finding("lost replicas", format!("a shard of {at} lost all of its replicas")).or_deeper(outage());
+        }
+
+        if data.primary.is_some() {
+            let claim = format!("{at} failed over to a replica that had not received all acknowledged writes");
+            finding("failover", claim).or_deeper(self.why_failed_over(id).unwrap_or_else(outage))
+        } else if self.count_of(id, "conflicts") > 0.0 {
+            let claim = format!("concurrent writes to {at} overwrite each other (last writer wins)");
+            let partition = hosts.iter().find_map(|host| self.network_fault(*host));
+            finding("write conflict", claim).or_deeper(partition.map(Finding::root).unwrap_or_default())
+        } else {
+            finding("lost replicas", format!("{at} lost the only replicas of some writes")).because(outage())
+        }
+    }
+
+    fn two_primaries(&self, id: ComponentId) -> Finding {
+        let (at, _) = self.settings_of(id);
+        let seconds: f64 = self.readings_of(id).durations(metric::TWO_PRIMARIES)[self.during.start..]
+            .iter()
+            .map(|step| step.1)
+            .find(|seconds| *seconds > 0.0)
+            .unwrap_or(f64::NAN);
+        let length = if seconds.is_finite() {
+            format!("for {}", duration(seconds))
+        } else {
+            "until the end of the run".to_owned()
+        };
+
+        let claim = format!("the former primary of {at} acknowledged writes after the failover");
+        self.found("two primaries", Part::Component(id), claim).noting(format!("{at} had two primaries {length}"))
+    }
+
+    /// Explains a failover of a leader that kept running, if a switchover or its own work caused it.
+    fn why_failed_over(&self, id: ComponentId) -> Option<Chain> {
+        let (at, _) = self.settings_of(id);
+        let recent = self.looking_back(LOOKBACK);
+        if recent.was_applied(&|what| what.properties().needs == Some(Prerequisite::Primary)) {
+            let claim = format!("a switchover of {at} promoted a follower without stopping the leader's writes");
+            return Some(self.found("switchover", Part::Component(id), claim).root());
+        }
+
+        let host = *self.hosts(id).first()?;
+        if !recent.was_at_work(Mechanism::UnansweredPings(id)) || recent.outage(host).is_some() {
+            return None;
+        }
+        let service = name(self.layout, Part::Service(host));
+        let claim = format!("the leader of {service} was too busy to answer pings, so it was taken for dead");
+        Some(self.found("unanswered pings", Part::Service(host), claim).with(recent.endpoint_evidence(host)).root())
     }
 
     pub(super) fn why_stale(&self, id: ComponentId) -> Chain {
@@ -84,8 +116,8 @@ impl Analysis<'_> {
     }
 
     /// Explains a backlog of writes at the followers of a database.
-    pub(super) fn why_followers_lag(&self, id: ComponentId, database: &Database) -> Chain {
-        let (at, _) = self.settings_of(id);
+    pub(super) fn why_followers_lag(&self, id: ComponentId) -> Chain {
+        let (at, settings) = self.settings_of(id);
         let lags = replication_lag::series(self.measure, id);
         let longest = lags[self.during.clone()].iter().map(|lag| lag.age.as_secs_f64()).fold(0.0, f64::max);
         let writes = self.rates_of(&self.readings_of(id).series(&["writes"]));
@@ -94,8 +126,8 @@ impl Analysis<'_> {
             .found("replication lag", Part::Component(id), claim)
             .noting(format!("the lag reached {}", duration(longest)))
             .noting(format!("{:.1} writes arrive per second", writes.1));
-        if let Replication::Leader(leader) = &database.replication {
-            finding = finding.noting(format!("a follower takes {} to apply one (`apply`)", leader.apply));
+        if let Some(primary) = settings.properties().data.and_then(|data| data.primary) {
+            finding = finding.noting(format!("a follower needs {} of CPU time to apply one (`apply`)", primary.apply));
         }
         if self.onset == 0 {
             return finding.root();
@@ -125,14 +157,6 @@ impl Analysis<'_> {
         cause.or_else(cut_off).unwrap_or_default()
     }
 
-    /// Whether one of these services elected a leader during the period.
-    fn has_election(&self, services: &[ServiceId]) -> bool {
-        let within = self.time(self.during.start)..=self.time(self.during.end);
-        self.measure.cluster.elected.0.iter().any(|(time, pod)| {
-            within.contains(&time.as_secs_f64()) && services.iter().any(|service| self.is_pod_of(*pod, *service))
-        })
-    }
-
     /// Whether a restore from a backup finished during the incident.
     fn is_restored(&self, id: ComponentId) -> bool {
         self.count_of(id, "rpo") + self.count_of(id, "rto") > 0.0
@@ -150,15 +174,14 @@ impl Analysis<'_> {
         users
     }
 
-    /// Whether a matching fault or operator action was applied during the incident. `predicate` receives the object
-    /// that the fault or action names, such as a release.
-    fn was_applied(&self, predicate: &dyn Fn(Named<'_>) -> bool) -> bool {
+    /// Whether a matching fault or operator action was applied during the incident.
+    fn was_applied(&self, predicate: &dyn Fn(&dyn Settings) -> bool) -> bool {
         let specs = self.layout.scenario.injections().collect::<Vec<_>>();
         let chaos = &self.measure.chaos;
         let faults = chaos.injections.iter().map(|record| (record.fault, record.begun));
         let within = self.time(self.during.start)..=self.time(self.during.end);
         let mut all = faults.chain(chaos.actions.iter().map(|action| (action.action, action.done)));
-        all.any(|(id, at)| within.contains(&at.as_secs_f64()) && predicate(specs[usize::from(id.0)].what.names()))
+        all.any(|(id, at)| within.contains(&at.as_secs_f64()) && predicate(specs[usize::from(id.0)].what))
     }
 
     /// Reports the pod termination or fault that made replicas of service `id` unavailable, if there was one.

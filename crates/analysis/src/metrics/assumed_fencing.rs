@@ -1,0 +1,22 @@
+//! Says when a replication lost no more writes only because its database's former primary was assumed to be fenced.
+
+use gameday_spec::layout::Layout;
+use models::requests::attribution::Mechanism;
+
+use super::Replication;
+
+/// One row of the table `caveats` for each such database.
+pub(crate) fn notes(layout: &Layout<'_>, replication: &Replication) -> Vec<Vec<String>> {
+    let mut rows = Vec::new();
+    for (name, component) in &layout.scenario.components {
+        let is_assumed =
+            component.properties().data.and_then(|data| data.primary).is_some_and(|primary| primary.assumes_fencing);
+        let mechanism = Mechanism::RunningPrimaryReplaced(layout.component(name));
+        if is_assumed && replication.measure.cluster.mechanisms.contains_key(&mechanism) {
+            let message =
+                format!("the former primary of {name} kept running, and was assumed to be fenced; see `fencing`");
+            rows.push(vec!["fencing".to_owned(), message, String::new()]);
+        }
+    }
+    rows
+}

@@ -1,0 +1,338 @@
+//! Tests the failovers of databases against what Redis and Patroni do. `tests/reality/databases/` has the recordings.
+
+use sim_core::harm::Harm;
+use sim_core::results::Results;
+
+use crate::helpers::{errors_with, near, run_with, value};
+
+/// A client sends 100 writes per second to Redis with Sentinel, and waits up to 30 s for each.
+const REDIS: &str = r#"Scenario(
+    name: "Redis", duration: "2min", warm_up: "0s", sample_every: "1s",
+    components: { "data": Database(records: 1000, replication: Leader(failover: Sentinel(down_after: "5s"))) },
+    services: { "redis": (replicas: 3, workers: None, event_loop: true, stateful: (), endpoints: {
+        "set": [Work("50us"), Use(of: "data", to: "write")],
+        "hkeys": [Work("8500ms"), Use(of: "data")],
+    }) },
+    workloads: { "app": (to: "redis/set", rate: "100/s", arrivals: Deterministic, policies: [Timeout("30s")]) },
+)"#;
+const PAUSE: &str =
+    r#"faults=[(what: Pause, target: (component: "data", member: Leader), when: At("30s"), lasts: "10s")]"#;
+const CUT: &str = r#"faults=[(what: Partition, from: (service: "redis", member: Leader), target: (service: "redis"),
+    when: At("30s"), lasts: "40s")]"#;
+const SWITCHOVER: &str = r#"actions=[(do: Switchover, target: (component: "data"), when: At("30s"))]"#;
+const SLOW_COMMAND: &str = r#"workloads.cron=(to: "redis/hkeys", arrivals: Herd(at: "30s", count: 1))"#;
+/// The client sends a write only when it has the last response, as in the measurements of the real Redis.
+const ONE_AT_A_TIME: &str = r#"workloads.app=(to: "redis/set", users: 1, think: "10ms", policies: [Timeout("30s")])"#;
+const CLUSTER: [&str; 4] = [
+    r#"components.data.replication.failover=RedisCluster(node_timeout: "5s")"#,
+    "components.data.sharding=Slots(shards: 3)",
+    "services.redis.replicas=6",
+    "workloads.app.keys=Uniform(keys: 1)",
+];
+const PATRONI: [&str; 2] =
+    [r#"components.etcd=Store(lease: "30s")"#, r#"components.data.replication.failover=Lease("etcd")"#];
+
+fn redis(overrides: &[&str]) -> Results {
+    run_with(REDIS, overrides)
+}
+
+fn of_data(results: &Results, name: &str) -> f64 {
+    value(results, "component", "data", name)
+}
+
+fn failed(results: &Results) -> f64 {
+    value(results, "workload", "app", "failed")
+}
+
+/// The claims of the causes of the lost writes, from the symptom to the root.
+fn causes_of_loss(results: &Results) -> String {
+    let incident = results.troubles.iter().find(|incident| incident.harm() == Harm::LostWrites).unwrap();
+    Vec::from_iter(incident.why.chain.iter().map(|cause| cause.claim.as_str())).join("; ")
+}
+
+#[test]
+fn a_client_that_stays_with_a_paused_primary_loses_ten_seconds_of_writes() {
+    let results = redis(&[ONE_AT_A_TIME, PAUSE]);
+    // The real Redis lost 820 to 1,002.
+    near(of_data(&results, "lost"), 950.0, 0.1);
+    assert_eq!(of_data(&results, "failovers"), 1.0);
+    near(of_data(&results, "two_primaries.mean"), 13_400.0, 0.06);
+    assert!(causes_of_loss(&results).starts_with("the former primary of data acknowledged writes"));
+
+    let journal = results.entries("journal", ["what", "subject"]);
+    assert!(journal.contains(&["two primaries", "data"]), "{journal:?}");
+}
+
+#[test]
+fn a_short_timeout_fencing_or_a_notification_prevents_that_loss() {
+    for remedy in [
+        r#"workloads.app.policies=[Timeout("500ms")]"#,
+        "components.data.replication.fencing=Immediate",
+        "components.data.replication.synchronous=Any(1)",
+    ] {
+        assert_eq!(of_data(&redis(&[PAUSE, remedy]), "lost"), 0.0, "{remedy}");
+    }
+
+    // These two leave only the write that was under way.
+    for remedy in
+        ["components.data.replication.clients=Notified", "components.data.replication.min_replicas_to_write=1"]
+    {
+        assert_eq!(of_data(&redis(&[ONE_AT_A_TIME, PAUSE, remedy]), "lost"), 1.0, "{remedy}");
+    }
+}
+
+#[test]
+fn a_slow_command_causes_a_failover() {
+    for server in [&[][..], &["services.redis.event_loop=false", "services.redis.workers=1"]] {
+        let results = redis(&[&[ONE_AT_A_TIME, SLOW_COMMAND], server].concat());
+        // The real Redis lost 826 to 991.
+        near(of_data(&results, "lost"), 950.0, 0.1);
+        assert!(causes_of_loss(&results).contains("too busy to answer pings"), "{}", causes_of_loss(&results));
+    }
+
+    let shorter = redis(&[SLOW_COMMAND, r#"services.redis.endpoints.hkeys[0]=Work("4s")"#]);
+    assert_eq!(of_data(&shorter, "failovers"), 0.0);
+    let longer = [SLOW_COMMAND, r#"services.redis.endpoints.hkeys[0]=Work("12s")"#];
+    assert_eq!(of_data(&redis(&[&CLUSTER[..], &longer].concat()), "failovers"), 1.0);
+}
+
+#[test]
+fn late_pings_cause_a_failover() {
+    let delay = r#"faults=[(what: Latency(delay: "8s"), from: (service: "redis", member: Leader),
+        target: (service: "redis"), when: At("30s"), lasts: "20s")]"#;
+    assert_eq!(of_data(&redis(&[delay]), "failovers"), 1.0);
+    assert_eq!(of_data(&redis(&[&delay.replace("8s", "2s")]), "failovers"), 0.0);
+}
+
+#[test]
+fn only_the_switchover_of_sentinel_loses_writes() {
+    let results = redis(&[SWITCHOVER]);
+    // The real Redis lost 927 to 1,107.
+    near(of_data(&results, "lost"), 1_000.0, 0.05);
+    assert!(causes_of_loss(&results).contains("a switchover of data"));
+
+    let cluster = redis(&[&CLUSTER[..], &[SWITCHOVER]].concat());
+    assert_eq!([of_data(&cluster, "lost"), of_data(&cluster, "failovers"), failed(&cluster)], [0.0, 3.0, 0.0]);
+
+    let patroni = redis(&[&PATRONI[..], &[SWITCHOVER]].concat());
+    assert_eq!([of_data(&patroni, "lost"), of_data(&patroni, "failovers")], [0.0, 1.0]);
+    near(failed(&patroni), 150.0, 0.1);
+}
+
+#[test]
+fn a_primary_that_returns_empty_destroys_everything_with_or_without_a_volume() {
+    let deletion = r#"faults=[(what: DeletePods, target: (service: "redis", member: Leader), when: At("30s"))]"#;
+    let in_memory = [deletion, "components.data.replication.persistence=Off", r#"services.redis.pod=(startup: "2s")"#];
+
+    for failover in [r#"Sentinel(down_after: "5s")"#, r#"After("20s")"#] {
+        for volumes in ["components.data.volumes=true", "components.data.volumes=false"] {
+            let failover = format!("components.data.replication.failover={failover}");
+            let results = redis(&[&in_memory[..], &[&failover, volumes]].concat());
+            assert_eq!([of_data(&results, "destroyed"), of_data(&results, "failovers")], [1_000.0, 0.0], "{failover}");
+            near(of_data(&results, "lost"), 3_000.0, 0.01);
+        }
+    }
+
+    let patroni = redis(&[&in_memory[..], &PATRONI, &["components.data.volumes=false"]].concat());
+    assert_eq!([of_data(&patroni, "destroyed"), of_data(&patroni, "lost")], [0.0; 2]);
+}
+
+#[test]
+fn a_graceful_stop_can_hand_over_first() {
+    let stop = r#"faults=[(what: DeletePods, target: (service: "redis", member: Leader), when: At("30s"))]"#;
+    let slow_start = r#"services.redis.pod=(startup: "20s")"#;
+    near(failed(&redis(&[stop, slow_start])), 660.0, 0.1);
+    assert_eq!(failed(&redis(&[stop, slow_start, "components.data.replication.hand_over=true"])), 0.0);
+}
+
+#[test]
+fn a_primary_that_is_cut_off_loses_writes_until_it_fences_itself() {
+    // The cut lasts 40 s, and Sentinel demotes the former primary 10 s later.
+    near(of_data(&redis(&[CUT]), "lost"), 5_000.0, 0.02);
+    near(of_data(&redis(&[CUT, "components.data.replication.min_replicas_to_write=1"]), "lost"), 1_000.0, 0.02);
+    near(of_data(&redis(&[CUT, "components.data.replication.fencing=Never"]), "lost"), 9_000.0, 0.02);
+
+    let of_shard = CUT.replace("member: Leader", "member: Leader, shard: 1");
+    near(of_data(&redis(&[&CLUSTER[..], &[&of_shard]].concat()), "lost"), 500.0, 0.02);
+}
+
+#[test]
+fn an_isolated_follower_causes_no_failover() {
+    let cut = CUT.replace("Leader", "Follower");
+    assert_eq!(of_data(&redis(&[&cut]), "failovers"), 0.0);
+    assert_eq!(of_data(&redis(&[&CLUSTER[..], &[&cut]].concat()), "failovers"), 0.0);
+}
+
+#[test]
+fn sentinels_that_are_lost_with_their_pods_cannot_fail_over() {
+    let loss = r#"faults=[(what: LoseNodes, target: (service: "redis", member: Leader), when: At("30s"))]"#;
+    let two = [loss, "services.redis.replicas=2"];
+    assert_eq!(of_data(&redis(&two), "failovers"), 0.0);
+    let separate = redis(&[&two[..], &["components.data.replication.failover.separate=true"]].concat());
+    assert_eq!(of_data(&separate, "failovers"), 1.0);
+}
+
+#[test]
+fn a_patroni_leader_that_restarts_within_its_lease_leads_on() {
+    let crash = r#"faults=[(what: Crash, target: (service: "redis", member: Leader), when: At("30s"), lasts: "5s")]"#;
+    let results = redis(&[&PATRONI[..], &[crash]].concat());
+    assert_eq!(of_data(&results, "failovers"), 0.0);
+    near(failed(&results), 650.0, 0.05);
+
+    let late = redis(&[&PATRONI[..], &[&crash.replace("5s", "35s")]].concat());
+    assert_eq!(of_data(&late, "failovers"), 1.0);
+}
+
+#[test]
+fn a_run_says_that_it_relied_on_the_fencing_of_after() {
+    let after = r#"components.data.replication.failover=After("5s")"#;
+    let has_note = |results: &Results| results.entries("caveats", ["path"]).contains(&["fencing"]);
+
+    let results = redis(&[after, PAUSE]);
+    assert!(of_data(&results, "lost") == 0.0 && has_note(&results));
+    assert!(!has_note(&redis(&[after, PAUSE, "components.data.replication.fencing=Immediate"])));
+    assert!(!has_note(&redis(&[after, &PAUSE.replace("Pause", "Crash")])));
+}
+
+#[test]
+fn a_role_stays_with_its_pod_and_follows_a_failover() {
+    let twice = r#"faults=[(what: Crash, target: (component: "data", member: Leader), when: Times(["20s", "60s"]), lasts: "15s")]"#;
+    assert_eq!(of_data(&redis(&[twice]), "failovers"), 2.0);
+    let results = redis(&[&twice.replace("Leader", "Follower")]);
+    assert_eq!([of_data(&results, "failovers"), failed(&results)], [0.0; 2]);
+}
+
+#[test]
+fn wrong_roles_and_settings_are_errors() {
+    for (change, message) in [
+        (&PAUSE.replace("Leader", "Number(1)")[..], "select one with `pod`"),
+        (&PAUSE.replace("Leader", "Leader, shard: 1"), "shards are numbered from 0 to 0"),
+        (&PAUSE.replace("member: Leader", "shard: 0"), "`shard` requires"),
+        (r#"actions=[(do: Switchover, when: At("30s"))]"#, "must be a database with `Leader` replication"),
+        ("components.data.replication.min_replicas_max_lag=5s", "requires `min_replicas_to_write`"),
+        ("components.data.replication.min_replicas_to_write=3", "at least 4"),
+    ] {
+        let errors = errors_with(REDIS, change);
+        assert!(errors.contains(message), "{change}: {errors}");
+    }
+}
+
+#[test]
+fn followers_do_not_wait_for_the_timers_of_a_former_leader() {
+    let faults = r#"faults=[
+        (what: Partition, from: (service: "redis", pod: 0), target: (service: "redis", pod: 1), when: At("20s"), lasts: "5min"),
+        (what: Partition, from: (service: "redis", pod: 0), target: (service: "redis", pod: 2), when: At("20s"), lasts: "5min"),
+        (what: LoseNodes, target: (service: "redis", pod: 0), when: At("45s"), lasts: "9min"),
+    ]"#;
+    let settings = [
+        faults,
+        "duration=3min",
+        "services.redis.replicas=5",
+        "components.data.replication.synchronous=Any(2)",
+        r#"workloads.app.policies=[Timeout("1s")]"#,
+    ];
+    // Writes fail only until the lease has expired and the successor is promoted.
+    assert!(failed(&redis(&[&PATRONI[..], &settings].concat())) < 100.0 * 33.0);
+}
+
+/// Two followers serve reads with two cores each, and apply 300 writes per second.
+const FOLLOWERS: &str = r#"Scenario(
+    name: "Followers", duration: "2min", warm_up: "0s",
+    components: { "data": Database(replication: Leader(reads: Any)) },
+    services: { "db": (replicas: 3, workers: 200, cores: 2, endpoints: {
+        "set": [Work("1ms"), Use(of: "data", to: "write")],
+        "get": [Work("1ms"), Use(of: "data")],
+    }) },
+    workloads: {
+        "writers": (to: "db/set", rate: "300/s", keys: Uniform(keys: 100000), policies: [Timeout("1s")]),
+        "readers": (to: "db/get", rate: "300/s", keys: Uniform(keys: 100000), policies: [Timeout("1s")]),
+    },
+)"#;
+
+#[test]
+fn a_follower_catches_up_after_a_pause() {
+    let pause = r#"faults=[(what: Pause, target: (service: "db", pod: 1), when: At("30s"), lasts: "10s")]"#;
+    let results = run_with(FOLLOWERS, &[pause]);
+    assert!(
+        results.troubles.iter().all(|incident| incident.to_s.is_some_and(|end| end < 50.0)),
+        "{:?}",
+        results.troubles
+    );
+}
+
+#[test]
+fn followers_lag_while_their_cpu_is_saturated() {
+    let spike = r#"workloads.readers.rate=Spike(base: "300/s", peak: "7000/s", at: "30s", hold: "20s")"#;
+    let results = run_with(FOLLOWERS, &[spike]);
+    assert!(of_data(&results, "lag.p99") > 1_000.0);
+    assert!(results.troubles.iter().all(|incident| incident.to_s.is_some()), "{:?}", results.troubles);
+}
+
+#[test]
+fn applying_writes_uses_the_cpu_and_the_disk() {
+    let cpu = |apply: &str| value(&run_with(FOLLOWERS, &[apply]), "service", "db", "cpu");
+    // Two followers each spend 0.3 more cores, out of six.
+    near(cpu("components.data.replication.apply=1050us") - cpu("components.data.replication.apply=50us"), 10.0, 0.05);
+
+    let slow_disk = r#"faults=[(what: DiskStress(100.0), target: (service: "db", member: Follower), when: At("30s"))]"#;
+    assert!(of_data(&run_with(FOLLOWERS, &[slow_disk]), "lag.p99") > 10_000.0);
+}
+
+#[test]
+fn a_copy_goes_as_fast_as_the_network_is_at_the_time() {
+    // A copy of the 1,000,000 records takes 19.5 s. Until it is complete, the leader has no synchronous follower.
+    let failed_with = |fault: &str| {
+        let faults =
+            format!(r#"faults=[(what: DeletePods, target: (service: "db", pod: 1), when: At("10s")), {fault}]"#);
+        let settings = [
+            &faults,
+            "services.db.replicas=2",
+            "components.data.volumes=false",
+            "components.data.replication.synchronous=Any(1)",
+        ];
+        value(&run_with(FOLLOWERS, &settings), "workload", "writers", "failed") / 300.0
+    };
+
+    let limit = r#"(what: Bandwidth(per_second: "25MiB"), from: (service: "db"), target: (service: "db"), when: At("15s"), lasts: "10s")"#;
+    near(failed_with(""), 19.0, 0.1);
+    near(failed_with(limit) - failed_with(""), 5.0, 0.15);
+}
+
+/// A user creates a record, and polls it 126 ms later. From 1 min on, the follower is 500 ms behind.
+const CREATE_THEN_POLL: &str = r#"Scenario(
+    name: "Create, then poll", duration: "2min", warm_up: "0s",
+    components: { "data": Database(replication: Leader(reads: Any)) },
+    services: { "db": (replicas: 2, workers: 32, endpoints: {
+        "read": [Work("1ms"), Use(of: "data")],
+        "write": [Work("2ms"), Use(of: "data", to: "write")],
+    }) },
+    workloads: { "users": (
+        rate: "20/s", keys: Uniform(keys: 1000000),
+        visit: (think: "126ms", steps: { "create": (to: "db/write"), "poll": (to: "db/read") }),
+    ) },
+    faults: [(what: Latency(delay: "500ms"), from: (service: "db", pod: 0), target: (service: "db", pod: 1), when: At("1min"))],
+)"#;
+
+#[test]
+fn a_journey_keeps_its_key_unless_a_step_asks_for_another() {
+    let stale = |create: &str, poll: &str| {
+        let keys = [("create", create), ("poll", poll)]
+            .map(|(step, key)| format!("workloads.users.visit.steps.{step}.key={key}"));
+        of_data(&run_with(CREATE_THEN_POLL, &[&keys[0], &keys[1]]), "stale")
+    };
+
+    near(of_data(&run_with(CREATE_THEN_POLL, &[]), "stale"), 600.0, 0.1);
+    near(stale("New", "Previous"), 600.0, 0.1);
+    assert_eq!([stale("New", "User"), stale("User", "New")], [0.0; 2]);
+}
+
+#[test]
+fn a_stale_read_can_lose_a_journey() {
+    let fresh = r#"services.db.endpoints.read[1]=Use(of: "data", to: "fresh_read")"#;
+    let results = run_with(CREATE_THEN_POLL, &[fresh]);
+    assert_eq!(value(&results, "workload", "users", "journeys.lost"), of_data(&results, "stale"));
+    near(of_data(&results, "stale"), 600.0, 0.1);
+
+    let quorum = run_with(CREATE_THEN_POLL, &[fresh, "components.data.replication=Quorum(write: 2, read: 1)"]);
+    assert_eq!(value(&quorum, "workload", "users", "journeys.lost"), 0.0);
+}

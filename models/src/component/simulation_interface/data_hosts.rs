@@ -1,0 +1,117 @@
+//! What a component can do with the replicas that host its data: use their CPU, and see who reaches them.
+
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::network;
+use gameday_algorithms::place::Place;
+use sim_core::{SimDuration, Time};
+
+use super::Env;
+use crate::chaos::Side;
+use crate::component::database::failover::clients::Client;
+use crate::cpu::Job;
+use crate::world::Due;
+
+impl Env<'_, '_> {
+    /// Runs work that takes `cpu` on an idle replica, in a thread beside its requests. The component's
+    /// `finish_cpu_work` is then called with `id`. If nothing competes for the replica's CPU, this instead returns how
+    /// long the work takes.
+    pub(in crate::component) fn run_on_cpu(
+        &mut self,
+        replica: ReplicaId,
+        cpu: SimDuration,
+        id: u32,
+    ) -> Option<SimDuration> {
+        let cpu = cpu.scale(1.0 / self.servers[replica].settings.speed);
+        let Some(cgroup) = self.servers[replica].cgroup.filter(|_| cpu > SimDuration::ZERO) else { return Some(cpu) };
+
+        self.servers.cpus.start(self.now, cgroup, Job::Component(self.id, id), cpu);
+        self.servers.reschedule_and_wake(self.cx, cgroup);
+        None
+    }
+
+    /// How much longer than `usual` disk work takes on a replica.
+    pub(in crate::component) fn added_disk_time(&self, replica: ReplicaId, usual: SimDuration) -> SimDuration {
+        usual.scale((self.servers[replica].disk_slowness() - 1.0).max(0.0))
+    }
+
+    /// The number of requests that a replica has given a worker so far.
+    pub(in crate::component) fn requests_started(&self, replica: ReplicaId) -> u64 {
+        self.servers[replica].taken
+    }
+
+    /// Whether all workers of a replica have been busy since it had `started` that many requests.
+    pub(in crate::component) fn has_had_no_worker(&self, replica: ReplicaId, started: u64) -> bool {
+        !self.servers[replica].has_free_worker() && self.servers[replica].taken == started
+    }
+
+    /// The most bytes per second that faults let through from one replica to another, if they set a limit.
+    pub(in crate::component) fn bandwidth(&self, from: ReplicaId, to: ReplicaId) -> Option<u64> {
+        self.message_delays().bandwidth(Side::Replica(from), Side::Replica(to))
+    }
+
+    /// Whether packets pass between a client and the machine of a replica.
+    pub(in crate::component) fn is_within_reach(&self, client: Client, replica: ReplicaId) -> bool {
+        let side = match client {
+            Client::Workload(workload, region) => Side::Client(workload, region),
+            Client::Replica(caller) => Side::Replica(caller),
+        };
+        !self.has_vanished(replica) && !self.are_partitioned(side, Side::Replica(replica))
+    }
+
+    /// If packets pass again, when a client next retransmits what it first `sent` to a replica at that time.
+    pub(in crate::component) fn next_retransmission(
+        &self,
+        client: Client,
+        replica: ReplicaId,
+        sent: Time,
+    ) -> Option<Time> {
+        let to = self.place(replica);
+        let from = match client {
+            Client::Workload(_, region) => Place { region, ..to },
+            Client::Replica(caller) => self.place(caller),
+        };
+        let next = network::transmission_after(self.travel(from, to) * 2, sent, self.now);
+        self.is_within_reach(client, replica).then(|| next.unwrap_or(self.now))
+    }
+
+    /// The sender of the call that a task serves, unless it has given up.
+    pub(in crate::component) fn client_of(&self, task: TaskId) -> Option<Client> {
+        Some(self.requests.calls().get(self.requests[task].call)?.sender())
+    }
+
+    /// The running leaders of all shards but that of `replica`, and the number of shards.
+    pub(in crate::component) fn other_leaders(&self, replica: ReplicaId) -> (Vec<ReplicaId>, usize) {
+        let (service, shard) = self.shard(replica);
+        let service = &self.servers[service];
+
+        let mut leaders = Vec::new();
+        for upstream in &service.upstreams {
+            let Some(leader) = upstream.pool.backends().elected().map(|id| upstream.replicas[id.index()]) else {
+                continue;
+            };
+            if self.shard(leader).1 != shard && self.is_listening(leader) && !self.is_paused(leader) {
+                leaders.push(leader);
+            }
+        }
+        (leaders, service.upstreams.len() / usize::from(service.subsets()))
+    }
+
+    /// Records whether a former leader still accepts writes.
+    pub(in crate::component) fn set_unfenced(&mut self, replica: ReplicaId, is_unfenced: bool) {
+        let service = self.servers[replica].service;
+        if is_unfenced {
+            self.servers[service].unfenced.insert(replica);
+        } else {
+            self.servers[service].unfenced.remove(&replica);
+        }
+    }
+
+    pub(in crate::component) fn is_unfenced(&self, replica: ReplicaId) -> bool {
+        self.servers[self.servers[replica].service].unfenced.contains(&replica)
+    }
+
+    /// Closes the pooled and declared connections to a replica that keeps running.
+    pub(in crate::component) fn disconnect(&mut self, replica: ReplicaId) {
+        self.agenda.push_back(Due::Disconnect(replica));
+    }
+}
