@@ -4,6 +4,7 @@ use super::command::{Word, base_name, part};
 use super::product_detection::Launch;
 use crate::system::MountedFile;
 use crate::value_origin::Origin;
+use crate::yaml;
 
 /// The maximum length of a word that is accepted as the name of a setting.
 const NAME_LENGTH_MAX: usize = 80;
@@ -33,7 +34,7 @@ pub(super) enum Kind {
 }
 
 impl Input {
-    fn new(kind: Kind, name: &str, value: &str, origin: &Origin) -> Input {
+    pub(super) fn new(kind: Kind, name: &str, value: &str, origin: &Origin) -> Input {
         Input { kind, name: name.to_owned(), value: Some(value.to_owned()), origin: origin.clone(), is_used: false }
     }
 
@@ -105,6 +106,22 @@ pub(super) fn variables(launch: &Launch<'_>) -> Vec<Input> {
             let key = key.replace(' ', "");
             let kind = Kind::Parameter(name.clone());
             inputs.extend(is_name(&key).then(|| Input::new(kind, &key, value.trim(), &part(origin, 0, index))));
+        }
+    }
+    inputs
+}
+
+/// The keys of a variable that holds a YAML or JSON document.
+pub(super) fn document(variable: &Input) -> Vec<Input> {
+    let roots = yaml::documents(&variable.name, variable.value.as_deref().unwrap_or_default()).unwrap_or_default();
+    let mut open = Vec::from_iter(roots.iter().map(|node| (String::new(), node)));
+    let mut inputs = Vec::new();
+    while let Some((path, node)) = open.pop() {
+        let fields = node.fields().iter().filter(|(key, _)| is_name(key));
+        open.extend(fields.map(|(key, node)| (format!("{path}.{key}"), node)));
+        if let Some((name, value)) = path.strip_prefix('.').zip(node.peek()) {
+            let origin = part(&variable.origin, 0, inputs.len() as u32 + 1);
+            inputs.push(Input::new(Kind::Key(variable.name.clone()), name, value, &origin));
         }
     }
     inputs

@@ -1,13 +1,14 @@
 //! Reads the settings of data stores. Also recognises, from their addresses, stores that the imported files do not
 //! define.
 //!
-//! The defaults in `products.txt` are those of PostgreSQL, MySQL, Redis, Memcached and Kafka. Replicas count as a
-//! cluster only if the files configure replication, because Kubernetes and Compose copy a container, not its data.
+//! The defaults in `products.txt` are those of PostgreSQL, Patroni, MySQL, Redis 7, Memcached and Kafka, and of the
+//! Spilo and Bitnami images. Replicas count as a cluster only if the files configure replication, because Kubernetes
+//! and Compose copy a container, not its data.
 
 use super::product_detection::product_for_name;
 use super::product_table::{Product, products};
 use super::settings::Settings;
-use crate::system::{Engine, ExternalStore, Store, System, Topology};
+use crate::system::{Engine, ExternalStore, Failover, Persistence, Sentinel, Store, System, Topology};
 use crate::value_origin::{Origin, Sourced};
 
 /// Substrings that identify the host name of a managed cloud service, each with the URL scheme of its product.
@@ -23,8 +24,8 @@ const MANAGED: [(&str, &str); 7] = [
 /// The maximum number of characters of a host that go into the name of an external store.
 const LABEL_LENGTH_MAX: usize = 40;
 
-/// Reads a data store's settings. `has_sentinel` says whether Redis Sentinel runs in the same pod.
-pub(super) fn store(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Store {
+/// Reads a data store's settings. `sentinel` is the Redis Sentinel that runs in the same pod, if any.
+pub(super) fn store(engine: Engine, settings: &mut Settings, sentinel: Option<Sentinel>) -> Store {
     let memory = settings.text("memory", &|value| memory_bytes(engine, value).is_some());
     let mut synchronous = settings.number("synchronous");
     if engine == Engine::Kafka {
@@ -33,7 +34,8 @@ pub(super) fn store(engine: Engine, settings: &mut Settings, has_sentinel: bool)
     }
     Store {
         engine,
-        topology: topology(engine, settings, has_sentinel),
+        topology: topology(engine, settings, sentinel.is_some()),
+        failover: failover(settings, sentinel),
         synchronous,
         memory_bytes: memory.map(|memory| memory.map(|text| memory_bytes(engine, &text).unwrap_or(0.0))),
         eviction: settings.word("eviction"),
@@ -46,7 +48,7 @@ fn topology(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Sour
     let clustered = settings.word("clustered").filter(|flag| !matches!(flag.value.as_str(), "no" | "false"));
     let quorum = settings.word("queue_type").filter(|queue_type| queue_type.value == "quorum");
     let follows = settings.word("replica_of").filter(|mode| !matches!(mode.value.as_str(), "master" | "primary"));
-    match (clustered.or(quorum), engine) {
+    match (clustered.or(quorum).or(settings.word("patroni")), engine) {
         (Some(cluster), Engine::Redis) => cluster.with(Topology::RedisCluster),
         (Some(cluster), Engine::MongoDb | Engine::RabbitMq) => cluster.with(Topology::Majority),
         (Some(cluster), _) => cluster.with(Topology::Failover),
@@ -58,6 +60,29 @@ fn topology(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Sour
             || Sourced::guess(Topology::Independent, "the files configure no replication between its replicas"),
             |mode| mode.with(Topology::ReadReplicas),
         ),
+    }
+}
+
+fn failover(settings: &mut Settings, sentinel: Option<Sentinel>) -> Failover {
+    let is_on = |text: String| matches!(text.to_ascii_lowercase().as_str(), "yes" | "true" | "1");
+    let save = settings.text("save", &|_| true);
+    let persistence = settings.word("append_only").map(|flag| match save {
+        _ if is_on(flag.value.clone()) => flag.with(Persistence::AppendOnly),
+        Some(save) if save.value.is_empty() => save.with(Persistence::Off),
+        Some(_) => Sourced::guess(Persistence::Snapshots, "Redis' default save points stand in for those in the files"),
+        None => flag.with(Persistence::Snapshots),
+    });
+
+    Failover {
+        sentinel,
+        node_timeout_seconds: settings.amount("node_timeout_ms", 1e3),
+        validity_factor: settings.number("validity_factor"),
+        needs_full_coverage: settings.word("full_coverage").map(|flag| flag.map(is_on)),
+        min_replicas: settings.number("min_replicas"),
+        min_replicas_lag_seconds: settings.amount("min_replicas_lag", 1.0),
+        persistence,
+        lease_seconds: settings.word("patroni").and_then(|_| settings.amount("lease", 1.0)),
+        maximum_lag_bytes: settings.amount("maximum_lag", 1.0),
     }
 }
 
@@ -109,7 +134,7 @@ pub(crate) fn external_store(
     let numbered = (2..).map(|number| format!("{label}-external-{number}"));
     let name = [label.clone(), format!("{label}-external")].into_iter().chain(numbered).find(is_free)?;
     let role = Sourced::new(product.role()?, origin.clone());
-    let application = super::describe(role, &mut Settings::absent(product), false);
+    let application = super::describe(role, &mut Settings::absent(product), None);
     system.external_stores.insert(key, ExternalStore { name: name.clone(), application });
     Some(name)
 }

@@ -1,9 +1,9 @@
 //! Recognises the product that each workload runs, such as gunicorn or Redis, from the table in `products.txt`.
 //!
 //! `product_detection` finds the product. `config_values` lists the options, variables and file keys of its process,
-//! and `settings` looks up the product's settings among them. `concurrency_and_pool_size`, `client_settings`
-//! and `data_stores` interpret those
-//! settings. `config_value_usage` reports the values that no product reads.
+//! and `settings` looks up the product's settings among them. `concurrency_and_pool_size`, `client_settings`,
+//! `data_stores` and `sentinel` interpret those settings. `config_value_usage` reports the values that no product
+//! reads.
 //!
 //! Images are never opened, so a setting in application code or in a file of the image is unknown, and is guessed.
 
@@ -17,6 +17,7 @@ mod data_stores;
 mod dockerfile;
 mod product_detection;
 mod product_table;
+mod sentinel;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ pub(crate) use self::data_store_operators::operator_objects;
 pub(crate) use self::data_stores::external_store;
 use self::product_detection::Launch;
 use self::settings::Settings;
-use crate::system::{Application, Program, Role, System, Workload, name_and_tag};
+use crate::system::{Application, Engine, Program, Role, Sentinel, System, Workload, name_and_tag};
 use crate::value_origin::Sourced;
 
 /// A KEDA scaler measures a message backlog if its type contains one of these substrings.
@@ -94,7 +95,13 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
         name_and_tag(&program.image).0.contains("sentinel") || arguments.any(|argument| argument.contains("sentinel"))
     };
     let mut settings = Settings::new(&launch, runtime.as_ref());
-    let mut application = describe(role, &mut settings, sidecars.clone().any(is_sentinel));
+    let is_redis = settings.product.engine() == Some(Engine::Redis);
+    let (sentinels, sidecars): (Vec<_>, Vec<_>) = sidecars.partition(|program| is_redis && is_sentinel(program));
+    let sentinels = sentinels.into_iter().map(|program| sentinel::read(workload, program));
+    let mut application = describe(role, &mut settings, sentinels.min_by_key(|sentinel| sentinel.monitors.is_none()));
+    if product.as_ref().is_some_and(|found| found.product.has("monitors")) {
+        application.sentinel = Some(Sentinel { is_separate: true, ..sentinel::read(workload, launch.program) });
+    }
     tracing::debug!(
         workload = workload.name,
         runtime = application.runtime,
@@ -106,7 +113,7 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     application.is_task_queue = product.is_some_and(|found| found.product.has("is_task_queue"));
     if is_on_request_path(application.role.value) {
         report.add(workload, &settings.inputs);
-        for sidecar in sidecars.filter(|sidecar| role_of_image(&sidecar.image).is_none_or(is_on_request_path)) {
+        for sidecar in sidecars.iter().filter(|sidecar| role_of_image(&sidecar.image).is_none_or(is_on_request_path)) {
             report.add(workload, &Settings::new(&Launch::new(sidecar), None).inputs);
         }
     }
@@ -117,7 +124,7 @@ fn is_on_request_path(role: Role) -> bool {
     role.is_store() || matches!(role, Role::Server | Role::Proxy | Role::Worker)
 }
 
-fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) -> Application {
+fn describe(role: Sourced<Role>, settings: &mut Settings, sentinel: Option<Sentinel>) -> Application {
     let product = settings.product;
     let mut capacity = concurrency_and_pool_size::capacity(settings);
     let process_prefetch = settings.count("process_prefetch");
@@ -144,6 +151,7 @@ fn describe(role: Sourced<Role>, settings: &mut Settings, has_sentinel: bool) ->
         consumers,
         clients: if engine.is_some() { Default::default() } else { client_settings::clients(settings) },
         startup_seconds: product.list("startup").first().and_then(|seconds| seconds.parse().ok()),
-        store: engine.map(|engine| data_stores::store(engine, settings, has_sentinel)),
+        store: engine.map(|engine| data_stores::store(engine, settings, sentinel)),
+        sentinel: None,
     }
 }

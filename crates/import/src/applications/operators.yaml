@@ -5,8 +5,7 @@
   replicas: $spec/instances
   storage_class: $spec/storage/storageClass
   container:
-    # The operator promotes a standby by itself, as Patroni does.
-    image: patroni
+    image: cloudnative-pg/postgresql
     resources: $spec/resources
     env:
     - {name: POSTGRESQL_MAX_CONNECTIONS, value: $spec/postgresql/parameters/max_connections}
@@ -26,6 +25,9 @@
     resources: $spec/resources
     env:
     - {name: POSTGRESQL_MAX_CONNECTIONS, value: $spec/postgresql/parameters/max_connections}
+    # Spilo has no variable for each of these, so they are named after their fields.
+    - {name: spec.patroni.ttl, value: $spec/patroni/ttl}
+    - {name: spec.patroni.maximum_lag_on_failover, value: $spec/patroni/maximum_lag_on_failover}
   port: 5432
   services: [NAME, NAME-repl]
 

@@ -18,8 +18,10 @@ pub(super) struct Settings {
     pub(super) product: &'static Product,
     pub(super) inputs: Vec<Input>,
     image: String,
+    /// Whether a configuration file replaces the one that the image would generate, and with it the image's defaults.
+    pub(super) has_own_file: bool,
     /// Why the product's defaults may not apply.
-    doubt: Option<String>,
+    pub(super) doubt: Option<String>,
 }
 
 impl Settings {
@@ -46,6 +48,8 @@ impl Settings {
         };
         let files = || launch.program.files.iter().filter(|file| is_read(file) || is_named(file));
         all.extend(files().flat_map(config_values::keys));
+        let holds_document = |input: &&Input| product.list("documents").iter().any(|source| is_source(source, input));
+        all.extend(variables.iter().filter(holds_document).flat_map(config_values::document));
         let holds_options = |input: &&Input| product.list("options").iter().any(|source| source[1..] == input.name);
         for Input { value, origin, .. } in variables.iter().filter(holds_options) {
             all.extend(
@@ -56,19 +60,25 @@ impl Settings {
         }
         let is_hidden = (config.is_some() && !files().any(|file| is_named(&file)))
             || files().any(|file| file.secret.is_some())
-            || variables.iter().filter(holds_options).any(|input| input.value.is_none());
+            || variables.iter().any(|input| input.value.is_none() && (holds_options(&input) || holds_document(&input)));
         let doubt = match runtime.map(|found| &found.origin) {
             Some(Origin::Guess(reason)) => Some(reason.clone()),
             _ => is_hidden.then(|| "part of its configuration is not in the files".to_owned()),
         };
         all.extend(options.iter().cloned().chain(variables));
-        Settings { product, inputs: all, image: launch.image().to_owned(), doubt }
+        Settings {
+            product,
+            inputs: all,
+            image: launch.image().to_owned(),
+            has_own_file: files().next().is_some(),
+            doubt,
+        }
     }
 
     /// Creates settings with no inputs, for a product that runs outside the imported files.
     pub(super) fn absent(product: &'static Product) -> Settings {
         let doubt = Some("it runs outside the imported files".to_owned());
-        Settings { product, inputs: Vec::new(), image: String::new(), doubt }
+        Settings { product, inputs: Vec::new(), image: String::new(), has_own_file: false, doubt }
     }
 
     /// Looks up the setting `key` in each of its sources in turn, and returns the first value that passes `is_valid`.
@@ -97,7 +107,11 @@ impl Settings {
                 None => unreadable = unreadable.or(Some(self.inputs[at].name.clone())),
             }
         }
-        let (mark, value) = defaults.first()?.split_at(1);
+        let default = defaults.into_iter().find_map(|source| match source.split_once('@') {
+            Some((default, pattern)) => (!self.has_own_file && is_image(pattern, &self.image)).then_some(default),
+            None => Some(source),
+        });
+        let (mark, value) = default?.split_at(1);
         let doubt = unreadable.map(|name| format!("the value of {name} is not a number in the files"));
         let origin = match (doubt.or(self.doubt.clone()), mark) {
             (None, "=") => Origin::Default(product.name),
@@ -121,6 +135,12 @@ impl Settings {
     pub(super) fn number(&mut self, key: &str) -> Option<Sourced<u32>> {
         let text = self.text(key, &|value| count(value).is_some())?;
         Some(text.with(count(&text.value).unwrap_or(u32::MAX)))
+    }
+
+    /// Reads the setting `key` as an integer of any size, such as milliseconds or bytes, and divides it by `divisor`.
+    pub(super) fn amount(&mut self, key: &str, divisor: f64) -> Option<Sourced<f64>> {
+        let text = self.text(key, &|value| value.parse::<u64>().is_ok())?;
+        Some(text.with(text.value.parse::<f64>().ok()? / divisor))
     }
 
     /// Returns the index of the input that holds the value, and the value. Follows a reference such as `${WORKERS:-4}`.

@@ -21,6 +21,7 @@ mod graph_algorithms;
 mod graph_pruning;
 mod guessed_calls;
 mod hosts;
+mod sentinels;
 mod shared_address_lists;
 mod workload_index;
 
@@ -53,6 +54,8 @@ pub(crate) fn hosts_in<'a>(key: &'a str, text: &'a str) -> Vec<(&'a str, &'a str
 
 /// Infers the calls, data store usage and incoming traffic of `system`. Each workload's role must already be known.
 pub(crate) fn infer(system: &mut System, known: &[Known]) {
+    sentinels::attach(system, known);
+
     let hosts = Hosts::new(known, system);
     let mut scanner = Scanner::new(&hosts);
     let mut clues: Vec<Vec<Clue>> = system.workloads.iter().map(|workload| scanner.clues(workload)).collect();

@@ -70,6 +70,8 @@ pub(crate) struct Application {
     /// The typical time until the runtime accepts connections.
     pub(crate) startup_seconds: Option<f64>,
     pub(crate) store: Option<Store>,
+    /// Set if the main process is Redis Sentinel.
+    pub(crate) sentinel: Option<Sentinel>,
 }
 
 /// How many requests one replica handles.
@@ -116,6 +118,7 @@ pub(crate) struct PoolSettings {
 pub(crate) struct Store {
     pub(crate) engine: Engine,
     pub(crate) topology: Sourced<Topology>,
+    pub(crate) failover: Failover,
     /// The number of replicas that must confirm a write, not counting the leader.
     pub(crate) synchronous: Option<Sourced<u32>>,
     /// The capacity of a cache.
@@ -126,6 +129,41 @@ pub(crate) struct Store {
     pub(crate) partitions: Option<Sourced<u32>>,
     /// Kafka's default replication factor.
     pub(crate) replication: Option<Sourced<u32>>,
+}
+
+/// The settings that decide how Redis or Patroni replaces a leader, and which writes survive.
+#[derive(Clone, Debug)]
+pub(crate) struct Failover {
+    pub(crate) sentinel: Option<Sentinel>,
+    pub(crate) node_timeout_seconds: Option<Sourced<f64>>,
+    pub(crate) validity_factor: Option<Sourced<u32>>,
+    pub(crate) needs_full_coverage: Option<Sourced<bool>>,
+    pub(crate) min_replicas: Option<Sourced<u32>>,
+    pub(crate) min_replicas_lag_seconds: Option<Sourced<f64>>,
+    pub(crate) persistence: Option<Sourced<Persistence>>,
+    /// Patroni's `ttl`. Set only if Patroni manages the store.
+    pub(crate) lease_seconds: Option<Sourced<f64>>,
+    pub(crate) maximum_lag_bytes: Option<Sourced<f64>>,
+}
+
+/// The settings of Redis Sentinel.
+#[derive(Clone, Debug)]
+pub(crate) struct Sentinel {
+    /// The host name of the master.
+    pub(crate) monitors: Option<Sourced<String>>,
+    pub(crate) quorum: Option<Sourced<u32>>,
+    pub(crate) down_after_seconds: Option<Sourced<f64>>,
+    pub(crate) failover_timeout_seconds: Option<Sourced<f64>>,
+    /// Whether the Sentinels are a workload of their own instead of sidecars.
+    pub(crate) is_separate: bool,
+}
+
+/// The data that Redis still has after a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Persistence {
+    Off,
+    Snapshots,
+    AppendOnly,
 }
 
 /// How the replicas of a store relate to each other.

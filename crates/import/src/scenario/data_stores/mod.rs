@@ -5,10 +5,11 @@
 //! `Pool` limits a caller's connections. A `Cache` reduces the load on the database. A `Queue` or `Stream` delivers
 //! messages to each consumer.
 //!
-//! This file decides how each workload uses each store. The `server` module writes the store's side, and the `client`
-//! module writes the caller's side.
+//! This file decides how each workload uses each store. The `server` module writes the store's side, with `failover`
+//! for its leader, and the `client` module writes the caller's side.
 
 mod client;
+mod failover;
 mod keda_triggers;
 mod server;
 
@@ -42,6 +43,8 @@ struct Plan<'a> {
     store: &'a Store,
     /// The name and shard layout of the store's `Database` component, if it has one.
     data: Option<(String, Layout)>,
+    /// The name of the `Store` component that holds the leader's lease, if Patroni elects the leader.
+    lease: Option<String>,
     /// The name of each `Queue` or `Stream` component, with its consumer.
     queues: Vec<(String, Consumer<'a>)>,
     /// The names of the `Cache` components, one per caller.
@@ -111,9 +114,14 @@ impl<'a> Stores<'a> {
         let Some(store) = &application.store else { return };
         let layout = Layout::for_store(store, application.role.value, replicas);
         let data = layout.and_then(|layout| Some((self.component_name(format!("{name}-data"))?, layout)));
+        let is_replicated = data.as_ref().is_some_and(|(_, layout)| layout.replicas_per_shard > 1);
+        let has_lease = is_replicated && store.failover.lease_seconds.is_some();
+        let lease = if has_lease { self.component_name(format!("{name}-lease")) } else { None };
         let (queues, caches, accesses) = Default::default();
-        self.plans
-            .insert(name, Plan { name, application, store, data, queues, caches, accesses, fitted_seconds: None });
+        self.plans.insert(
+            name,
+            Plan { name, application, store, data, lease, queues, caches, accesses, fitted_seconds: None },
+        );
     }
 
     /// Reserves a unique component name based on `wanted`. Returns `None` if the scenario already has the maximum

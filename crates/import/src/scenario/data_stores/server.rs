@@ -32,7 +32,7 @@ const PREFETCH_MAX: u32 = 65_535;
 pub(super) struct Layout {
     pub(super) shards: u32,
     /// The number of replicas per shard.
-    replicas_per_shard: u32,
+    pub(super) replicas_per_shard: u32,
 }
 
 impl Layout {
@@ -149,7 +149,8 @@ impl Plan<'_> {
     pub(super) fn components(&self) -> Vec<Entry> {
         let data = self.data.iter().map(|(name, layout)| self.database(name, *layout));
         let caches = self.caches.iter().map(|name| self.cache(name));
-        data.chain(caches).chain(self.queues.iter().map(|(name, consumer)| self.queue(name, consumer))).collect()
+        let queues = self.queues.iter().map(|(name, consumer)| self.queue(name, consumer));
+        data.chain(self.lease_store()).chain(caches).chain(queues).collect()
     }
 
     fn database(&self, name: &str, layout: Layout) -> Entry {
@@ -182,22 +183,9 @@ impl Plan<'_> {
             }
             None => {}
         }
-        leader.push(self.failover(layout));
+        leader.extend(self.failover(layout));
         all.extend([field("replication", fields("Leader", leader)).origin(origin)]);
         entry(name, fields("Database", all)).comments(comment)
-    }
-
-    fn failover(&self, layout: Layout) -> Entry {
-        let seconds = match (self.store.topology.value, self.store.engine) {
-            _ if layout.replicas_per_shard == 1 => return field("failover", plain("Manual")),
-            (Topology::RedisCluster, _) => return field("failover", fields("RedisCluster", Vec::new())),
-            (_, Engine::RabbitMq) => 5.0,
-            (_, Engine::Kafka) => 9.0,
-            (_, Engine::MongoDb) => 12.0,
-            _ => 30.0,
-        };
-        let reason = format!("the typical time that {} takes to replace its leader", self.application.runtime);
-        field("failover", fields("After", vec![element(span(seconds))])).guessed(reason)
     }
 
     /// Builds one caller's `Cache` component. Each caller needs its own, so the store's memory is divided equally among

@@ -219,7 +219,7 @@ fn custom_resources_of_database_and_broker_operators_become_stores() {
     let imported = import(&[("operators.yaml", include_str!("operators.yaml"))]);
     assert_eq!(
         components(&imported),
-        ["Database", "Database", "Database", "Database", "Pool", "Pool", "Queue", "Stream"]
+        ["Database", "Database", "Database", "Database", "Pool", "Pool", "Queue", "Store", "Stream"]
     );
     let settings = [
         ("services.orders.replicas", "3"),

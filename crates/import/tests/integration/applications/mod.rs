@@ -5,6 +5,7 @@ mod client_settings;
 mod consumer_lag_check;
 mod data_store_outages;
 mod data_stores;
+mod failover;
 mod unmodelled_settings;
 
 use import::DraftValue;

@@ -1,0 +1,96 @@
+//! Writes how a store replaces its leader. Times are limited to the ranges that a scenario accepts.
+
+use super::{Layout, Plan};
+use crate::ron_output::{Entry, cite, element, entry, field, fields, left_out, plain, setting, text};
+use crate::scenario::quantities::{bytes, given};
+use crate::scenario::span;
+use crate::system::{Engine, Failover, Persistence, Sentinel, Topology};
+
+/// Patroni raises a shorter `ttl` to this value.
+const LEASE_SECONDS_MIN: f64 = 20.0;
+
+impl Plan<'_> {
+    /// The `failover` field of the store's `Leader`, followed by the fields that depend on it.
+    pub(super) fn failover(&self, layout: Layout) -> Vec<Entry> {
+        let settings = &self.store.failover;
+        let (preset, others) = match (&settings.sentinel, &self.lease) {
+            _ if layout.replicas_per_shard == 1 => (field("failover", plain("Manual")), Vec::new()),
+            _ if self.store.topology.value == Topology::RedisCluster => {
+                (redis_cluster(settings), redis_writes(settings, layout))
+            }
+            (Some(watcher), _) => (sentinel(watcher), redis_writes(settings, layout)),
+            (_, Some(lease)) => {
+                let lag = given("maximum_lag_on_failover", &settings.maximum_lag_bytes, 1_048_576.0, |size| {
+                    bytes(size.min(1e15))
+                });
+                (field("failover", fields("Lease", vec![element(text(lease))])), Vec::from_iter(lag))
+            }
+            (None, None) => (self.typical_failover(), Vec::new()),
+        };
+        std::iter::once(preset).chain(others).collect()
+    }
+
+    fn typical_failover(&self) -> Entry {
+        let seconds = match self.store.engine {
+            Engine::RabbitMq => 5.0,
+            Engine::Kafka => 9.0,
+            Engine::MongoDb => 12.0,
+            _ => 30.0,
+        };
+        let reason = format!("the typical time that {} takes to replace its leader", self.application.runtime);
+        field("failover", fields("After", vec![element(span(seconds))])).guessed(reason)
+    }
+
+    /// The `Store` component in which Patroni holds its leader lock.
+    pub(super) fn lease_store(&self) -> Option<Entry> {
+        let lease =
+            setting("lease", self.store.failover.lease_seconds.as_ref()?, |time| span(time.max(LEASE_SECONDS_MIN)));
+        let comment = "Stands for the etcd, Consul or Kubernetes API in which Patroni holds its lock.".to_owned();
+        let store = entry(self.lease.as_ref()?, fields("Store", vec![lease]));
+        Some(store.origin(&self.store.topology.origin).comments([comment]))
+    }
+}
+
+fn sentinel(sentinel: &Sentinel) -> Entry {
+    let quorum = given("quorum", &sentinel.quorum, 2, |count| plain(count.min(u16::MAX.into())));
+    let all = [
+        given("down_after", &sentinel.down_after_seconds, 30.0, |time| span(time.max(0.1))),
+        quorum.filter(|_| !sentinel.is_separate),
+        given("failover_timeout", &sentinel.failover_timeout_seconds, 180.0, |time| span(time.max(1.0))),
+        sentinel.is_separate.then(|| field("separate", plain(true))),
+    ];
+    field("failover", fields("Sentinel", all.into_iter().flatten().collect()))
+}
+
+fn redis_cluster(settings: &Failover) -> Entry {
+    let all = [
+        given("node_timeout", &settings.node_timeout_seconds, 15.0, |time| span(time.clamp(0.1, 600.0))),
+        given("replica_validity_factor", &settings.validity_factor, 10, plain),
+        given("require_full_coverage", &settings.needs_full_coverage, true, plain),
+    ];
+    field("failover", fields("RedisCluster", all.into_iter().flatten().collect()))
+}
+
+/// The fields that say when Redis accepts a write, and whether the write survives a restart.
+fn redis_writes(settings: &Failover, layout: Layout) -> Vec<Entry> {
+    let mut all = Vec::from_iter(given("persistence", &settings.persistence, Persistence::Snapshots, |persistence| {
+        match persistence {
+            Persistence::Off => plain("Off"),
+            Persistence::Snapshots => fields("Snapshots", Vec::new()),
+            Persistence::AppendOnly => plain("AppendOnly"),
+        }
+    }));
+
+    let Some(count) = &settings.min_replicas else { return all };
+    let lag = &settings.min_replicas_lag_seconds;
+    // Redis checks its replicas only if neither setting is 0.
+    if count.value == 0 || lag.as_ref().is_some_and(|time| time.value == 0.0) {
+        all.push(cite(&count.origin));
+    } else if count.value >= layout.replicas_per_shard {
+        all.push(left_out(&count.origin, "this workload has too few replicas to accept writes"));
+    } else {
+        all.push(setting("min_replicas_to_write", count, plain));
+        all.extend(given("min_replicas_max_lag", lag, 10.0, span));
+    }
+    all
+}
