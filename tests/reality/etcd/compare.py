@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any
 
 from load import CLIENT_TIMEOUT_SECONDS, arrivals
+from rig.agreement import agrees
 from schedules import Fault, Schedule, parse
 
 MEASURES = ("elections", "failed", "p99_ms")
-FACTOR = 1.5
 SEEDS = range(1, 22)
 # The share of writes that must succeed within a second.
 OBJECTIVE = 0.99
@@ -83,11 +83,6 @@ def simulate(gameday: Path, file: Path, seed: int) -> Run:
         sys.exit(f"{file.name}, seed {seed}: a safety check failed")
     metrics = ("kv.leader_changes", "users.failed", "users.latency.p99")
     return {measure: float(values[metric]) for measure, metric in zip(MEASURES, metrics, strict=True)}
-
-
-def agrees(simulated: float, measured: list[float]) -> bool:
-    mean = statistics.mean(measured)
-    return min(measured) <= simulated <= max(measured) or mean / FACTOR <= simulated <= mean * FACTOR
 
 
 def compare(gameday: Path, recording: Path) -> tuple[bool, bool]:
