@@ -1,4 +1,5 @@
-//! Resolves the names of nodes, zones and databases in the targets of faults and actions, as in `target: (node: "worker-1")`.
+//! Resolves the names of nodes, zones and databases in the targets of faults and actions, as in
+//! `target: (node: "worker-1")`.
 
 use std::collections::BTreeMap;
 

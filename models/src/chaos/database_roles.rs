@@ -47,7 +47,8 @@ impl World {
         (role != Role::default()).then(|| pods.collect())
     }
 
-    /// Narrows `from` to one pod with the role that a fault asks for, if it asks for one. Returns false if there is none.
+    /// Narrows `from` to one pod with the role that a fault asks for, if it asks for one. Returns false if there is
+    /// none.
     pub(super) fn choose_sending_pod(&self, fault: FaultId, from: &mut Target, rng: &mut Rng) -> bool {
         let Some(&[_, role]) = self.chaos.roles.get(&fault).filter(|[_, role]| *role != Role::default()) else {
             return true;

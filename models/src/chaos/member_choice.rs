@@ -12,7 +12,8 @@ use super::{Chaos, Hits, Target};
 use crate::consensus::GroupMember;
 use crate::world::World;
 
-/// A member of a Raft group, or a replica of a database. A role is looked up when the fault starts, and the fault then stays on that member.
+/// A member of a Raft group, or a replica of a database. A role is looked up when the fault starts, and the fault then
+/// stays on that member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberChoice {
     /// The leader. The fault hits nothing while there is none. With several shards, it is that of a random shard.

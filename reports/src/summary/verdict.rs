@@ -21,7 +21,8 @@ pub(crate) fn text(results: &Results) -> String {
     doubts.fold(text, |text, doubt| format!("{text}; {doubt}"))
 }
 
-/// The verdict in words: "FAILED (2 of 3 checks passed)", or "FAILED (unrecovered incident)" if only a condition failed.
+/// The verdict in words: "FAILED (2 of 3 checks passed)", or "FAILED (unrecovered incident)" if only a condition
+/// failed.
 ///
 /// Unless the run failed, the text also names any incidents, data loss or backlog, so that a pass cannot hide them.
 fn verdict_text(results: &Results) -> String {

@@ -55,7 +55,8 @@ pub(super) enum Latency {
 }
 
 /// Formats a section for each of the first `most` failed checks without an incident and of the `most` worst incidents,
-/// followed by a count of the remaining incidents. Without incidents, it names the replication that the output describes.
+/// followed by a count of the remaining incidents. Without incidents, it names the replication that the output
+/// describes.
 pub(super) fn causes(results: &Results, most: usize, facts: Facts, width: usize, pen: Pen) -> Vec<Vec<String>> {
     let mut sections = Vec::new();
     for (check, causes) in root_cause::of_checks(results).into_iter().take(most) {

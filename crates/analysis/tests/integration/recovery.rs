@@ -1,5 +1,5 @@
-//! Tests that no component keeps a memory of a fault: some time after the last one has ended, a lightly loaded system is
-//! as healthy as one that had no fault.
+//! Tests that no component keeps a memory of a fault: some time after the last one has ended, a lightly loaded system
+//! is as healthy as one that had no fault.
 
 use gameday_test_support as support;
 use models::spec::Component;

@@ -83,8 +83,8 @@ impl Measure {
         *first = at.min(*first);
     }
 
-    /// After the run, copies the degraded responses, hot spots and replication lags from `world` into the record of each
-    /// sampling interval.
+    /// After the run, copies the degraded responses, hot spots and replication lags from `world` into the record of
+    /// each sampling interval.
     pub(super) fn read_observations(&mut self, world: &World, now: Time) {
         let from = self.measured_from.unwrap_or(Time::MAX);
         let mut degraded = world.degraded_responses(now).filter(|(at, ..)| *at > from).peekable();

@@ -92,8 +92,8 @@ impl Tally {
     /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
     /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, if it
-    /// [hangs](Tally::hanging). A request that was still hanging at the end of a check's time window also counts as bad.
-    /// The [unsent](demand) requests count with the outcomes that they would have had.
+    /// [hangs](Tally::hanging). A request that was still hanging at the end of a check's time window also counts as
+    /// bad. The [unsent](demand) requests count with the outcomes that they would have had.
     pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
             Some(within) => {

@@ -233,8 +233,8 @@ pub struct Target {
     /// with the leader). For a database, it selects the pods that host it. Default: no component.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub component: Option<String>,
-    /// Selects a Raft member of `component` or of the control plane, by its role or number. Also selects the leader or a
-    /// follower among the pods of a database. Default: any member.
+    /// Selects a Raft member of `component` or of the control plane, by its role or number. Also selects the leader or
+    /// a follower among the pods of a database. Default: any member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberChoice>,
     /// Restricts `member` to this shard of a database. Shards are numbered from 0. Default: any shard.

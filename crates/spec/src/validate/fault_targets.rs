@@ -56,8 +56,8 @@ impl Check<'_> {
         self.serials(path, target);
     }
 
-    /// Checks that a target which selects pods by their role or shard names a database with a leader. So must the target
-    /// of an action that `needs_leader`.
+    /// Checks that a target which selects pods by their role or shard names a database with a leader. So must the
+    /// target of an action that `needs_leader`.
     pub(super) fn database_role(&mut self, path: &str, target: &Target, needs_leader: bool) {
         let member = target.member.filter(|_| !target.is_outside_pods());
         if member.is_none() && target.shard.is_some() {

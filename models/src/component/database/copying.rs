@@ -1,7 +1,7 @@
 //! Copies a whole shard to a replica that is new, empty or has diverged.
 //!
-//! A copy runs at `copy_rate` if nothing holds it up. It advances in steps, and each step takes the CPU, the disk and the
-//! network of both ends as they are then. It stands still while no replica that has the data is within reach.
+//! A copy runs at `copy_rate` if nothing holds it up. It advances in steps, and each step takes the CPU, the disk and
+//! the network of both ends as they are then. It stands still while no replica that has the data is within reach.
 //!
 //! Not modelled: the CPU time and the bandwidth that a copy takes from requests, and the effect of latency and loss.
 

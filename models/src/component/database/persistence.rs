@@ -6,8 +6,8 @@
 //! Source: `save` and `appendonly` in redis.conf of Redis 7.0, and a measurement of a master's restart in Redis 8.8.
 //!
 //! Not modelled: the time to write or load a snapshot, the time in which followers copy a restarted leader, and the
-//! last second of writes that `appendfsync everysec` loses in a power failure. The replicas of a shard take their snapshots at the
-//! same times, and the run starts just after one.
+//! last second of writes that `appendfsync everysec` loses in a power failure. The replicas of a shard take their
+//! snapshots at the same times, and the run starts just after one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,9 +21,9 @@ use super::log_replication::Position;
 
 /// Persistence: the data that a replica still has after its process restarts, as in Redis 7.0.
 ///
-/// Limitations: snapshots take no time, and followers copy a restarted leader at once. All replicas of a shard take their
-/// snapshots together. `appendfsync everysec` is not modelled. A restarted leader also rolls back the followers that it
-/// cannot reach.
+/// Limitations: snapshots take no time, and followers copy a restarted leader at once. All replicas of a shard take
+/// their snapshots together. `appendfsync everysec` is not modelled. A restarted leader also rolls back the followers
+/// that it cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

@@ -1,7 +1,7 @@
 //! The work that a replica does besides its requests: applying its leader's writes, and answering pings.
 //!
-//! Each piece runs in a thread on the replica's CPU, where it competes with requests or waits for the event loop. Applied
-//! writes then take their turn on the disk.
+//! Each piece runs in a thread on the replica's CPU, where it competes with requests or waits for the event loop.
+//! Applied writes then take their turn on the disk.
 
 use sim_core::{SimDuration, Time};
 

@@ -274,7 +274,8 @@ impl StoreState {
         env.elect(replica);
     }
 
-    /// Gives a leader that has restarted its lock back, if that has not expired. The lock names the pod, not the process.
+    /// Gives a leader that has restarted its lock back, if that has not expired. The lock names the pod, not the
+    /// process.
     fn resume_claim(&mut self, env: &mut Env<'_, '_>, client: Client) -> bool {
         let first = self.locks.queues.get(&client.key).and_then(VecDeque::front);
         let Some(claim) = first.and_then(|id| self.locks.claims.get_mut(id)) else { return false };

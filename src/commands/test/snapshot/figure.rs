@@ -125,8 +125,8 @@ impl Figure {
         self.frequency.exceeds(Frequency { count: 0, size })
     }
 
-    /// If `series` differs from this figure by more than the fraction `tolerance` and by more than chance, returns one of
-    /// its values that shows the difference.
+    /// If `series` differs from this figure by more than the fraction `tolerance` and by more than chance, returns one
+    /// of its values that shows the difference.
     pub(super) fn moved_to(&self, series: &Series, tolerance: f64) -> Option<f64> {
         let new = Figure::of(series)?;
         let is_material = |old: f64, new: f64| (new - old).abs() > tolerance * old.abs();

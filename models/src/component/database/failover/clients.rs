@@ -59,7 +59,8 @@ impl Connections {
         self.0.remove(&client);
     }
 
-    /// Closes the connections to a server, for the clients that `notice` it. A client that waits to retransmit does not.
+    /// Closes the connections to a server, for the clients that `notice` it. A client that waits to retransmit does
+    /// not.
     pub(crate) fn close_to(&mut self, now: Time, server: ReplicaId, notice: impl Fn(Client) -> bool) {
         self.0.retain(|client, connection| {
             let is_open = matches!(connection.flow, Flow::OpenFrom(time) if time <= now);

@@ -1,8 +1,8 @@
 //! The pings with which watchers find out whether a leader still answers.
 //!
 //! A ping crosses the network, waits until the server has time for it, and its reply crosses the network again. For
-//! example, an event loop that runs one command for 8 s answers no ping, although its process is up. One ping stands for
-//! those of all watchers at the server, and each watcher has its own delay on the network.
+//! example, an event loop that runs one command for 8 s answers no ping, although its process is up. One ping stands
+//! for those of all watchers at the server, and each watcher has its own delay on the network.
 
 use std::collections::BTreeMap;
 
@@ -43,8 +43,8 @@ impl Pings {
         is_sent
     }
 
-    /// Records that the network delays the reply to the ping that a watcher has just sent. A watcher that still waits for
-    /// an earlier reply is content with that one.
+    /// Records that the network delays the reply to the ping that a watcher has just sent. A watcher that still waits
+    /// for an earlier reply is content with that one.
     pub(crate) fn delay(&mut self, now: Time, watcher: ReplicaId, delay: SimDuration) {
         if delay > self.period {
             self.in_transit.entry(watcher).or_insert((now, now + delay));
@@ -66,8 +66,8 @@ impl Pings {
         self.at_server.is_some() || !self.in_transit.is_empty()
     }
 
-    /// Since when the leader has been silent for a watcher, if a reply is a whole period late. The silence began between
-    /// the last answered ping and the first unanswered one.
+    /// Since when the leader has been silent for a watcher, if a reply is a whole period late. The silence began
+    /// between the last answered ping and the first unanswered one.
     pub(crate) fn silent_since(&self, now: Time, watcher: ReplicaId) -> Option<Time> {
         let in_transit = self.in_transit.get(&watcher).filter(|(_, arrives)| *arrives > now).map(|(sent, _)| *sent);
         let sent = in_transit.into_iter().chain(self.at_server).min().filter(|sent| *sent + self.period <= now)?;

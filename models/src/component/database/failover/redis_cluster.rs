@@ -10,8 +10,9 @@
 //!    old.
 //!
 //! Failover needs a majority of all masters, counting the failed one, so a cluster with two masters cannot fail over.
-//! By default, all shards reject requests from step 1 until the shard has a new master. A master that reaches no majority
-//! for the node timeout refuses writes. One that has been replaced learns so from the first message that it reads.
+//! By default, all shards reject requests from step 1 until the shard has a new master. A master that reaches no
+//! majority for the node timeout refuses writes. One that has been replaced learns so from the first message that it
+//! reads.
 //!
 //! Source: `clusterHandleSlaveFailover`, `clusterSendFailoverAuthIfNeeded` and `clusterUpdateState` in cluster.c of
 //! Redis 7.0.15, and measurements of that version with three masters and three replicas.

@@ -5,8 +5,8 @@
 //! 2. When `quorum` Sentinels agree, a majority of all Sentinels elects one of them to run the failover.
 //! 3. That one promotes the replica that has the most data, and announces it after the replica's next `INFO`. If it
 //!    finds no replica, nobody tries again for twice the `failover_timeout`.
-//! 4. Nothing stops the former master. A Sentinel demotes it once it has reported its role for over 8 s, which it checks
-//!    with each `INFO`, every 10 s.
+//! 4. Nothing stops the former master. A Sentinel demotes it once it has reported its role for over 8 s, which it
+//!    checks with each `INFO`, every 10 s.
 //!
 //! Source: `sentinelCheckSubjectivelyDown`, `sentinelStartFailoverIfNeeded`, `sentinelSelectSlave` and
 //! `sentinelRefreshInstanceInfo` in sentinel.c of Redis 7.4.

@@ -1,5 +1,6 @@
 //! A shard with a single leader. [`ShardReplicas`] tracks each replica's log position. This module connects it to the
-//! simulated replicas and network, and its submodules do the same for the parts of a [failover](super::super::failover).
+//! simulated replicas and network, and its submodules do the same for the parts of a
+//! [failover](super::super::failover).
 
 mod former_leaders;
 mod promotion;
@@ -171,8 +172,8 @@ impl SingleLeader {
         self.copies.set_added_delays(id, [there, back + env.added_flush_time(follower.replica)]);
     }
 
-    /// Decides what a replica that is about to stop or restart still has. Unsaved writes are lost at the restart, not at
-    /// the crash, because a failover in between keeps them.
+    /// Decides what a replica that is about to stop or restart still has. Unsaved writes are lost at the restart, not
+    /// at the crash, because a failover in between keeps them.
     fn stop_or_restart(&mut self, env: &mut Env<'_, '_>, id: CopyId, state: State) {
         let is_leader = self.copies.leader() == Some(id);
         if (state == State::Down) == (self.copies.state(id) == State::Down) {

@@ -152,8 +152,8 @@ impl SingleLeader {
         env.point_to(members.get(copy).expect("the promoted replica exists").replica);
     }
 
-    /// Handles the end of the leader's lock. A leader that runs notices it and closes its connections. A paused one does
-    /// not.
+    /// Handles the end of the leader's lock. A leader that runs notices it and closes its connections. A paused one
+    /// does not.
     pub(super) fn lose_lock(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         self.serves_from = Time::MAX;
         self.start_race(env.now);
