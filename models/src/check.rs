@@ -116,7 +116,8 @@ impl World {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} uses more cores than it has");
         }
         // Check this only for listening replicas: a process that is starting uses cores without serving requests.
-        if replica.reachability == Reachability::Listening {
+        // So does one that applies the writes of its leader.
+        if replica.reachability == Reachability::Listening && self.servers[replica.service].data.is_none() {
             assert!(
                 replica.working.value() <= u64::from(replica.busy),
                 "{id:?} uses more cores than it has requests in service"

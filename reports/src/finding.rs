@@ -78,6 +78,8 @@ fn event(what: &str) -> &str {
         "breaker" => "circuit breaker",
         "leads" => "new leader",
         "no leader" => "no leader in",
+        "two primaries" => "two primaries in",
+        "writes lost" => "writes lost in",
         "names renewed" => "DNS records refreshed by the",
         "names not renewed" => "DNS records not refreshed by the",
         "promise broken" => "consistency guarantee violated by",

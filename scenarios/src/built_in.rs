@@ -8,7 +8,7 @@ use gameday_analysis::built_in::SCENARIOS as LIBRARY;
 pub use gameday_analysis::built_in::*;
 
 /// The scenarios that have never fitted the released types.
-const NEWER: &[&str] = &["raft-nemesis", "snapshot-loop", "waiting-room"];
+const NEWER: &[&str] = &["raft-nemesis", "snapshot-loop", "two-primaries", "waiting-room"];
 
 /// The last text that fitted the released types, of each scenario that no longer does.
 const EARLIER: &[(&str, &str)] = &[

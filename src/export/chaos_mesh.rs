@@ -90,7 +90,7 @@ fn fault_steps<'a>(
 }
 
 fn is_instant(fault: &Fault) -> bool {
-    matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_))
+    matches!(fault.what, Disruption::Crash(_) | Disruption::DeletePods(_)) && fault.lasts.is_none()
 }
 
 /// Says which condition could end or prevent `fault` in the simulation, but cannot in the cluster.
@@ -162,6 +162,10 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
         with("NetworkChaos", merged(more, route))
     };
     match what {
+        Disruption::Crash(_) if fault.lasts.is_some() && target.container.is_none() => {
+            with("PodChaos", json!({ "action": "pod-failure" }))
+        }
+        Disruption::Crash(_) if fault.lasts.is_some() => Err("Chaos Mesh cannot keep one container down"),
         Disruption::Crash(_) => match &target.container {
             Some(name) => with("PodChaos", json!({ "action": "container-kill", "containerNames": [name] })),
             None => with("PodChaos", json!({ "action": "pod-kill" })),
@@ -212,6 +216,10 @@ fn experiment(scenario: &Scenario, fault: &Fault) -> Result<Experiment, &'static
 
 /// The `selector` and the `mode` for the pods of a service, or for all pods in a zone or on a node.
 fn selection(scenario: &Scenario, target: &Target) -> Result<Value, &'static str> {
+    if target.member.is_some() {
+        return Err("it selects pods by their role, which Chaos Mesh does not know");
+    }
+
     let nodes = scenario.named_nodes();
     let node = nodes.iter().find(|node| Some(node.number) == target.node_number());
     if target.version.is_some()

@@ -24,6 +24,7 @@ mod diagnosis;
 mod docs;
 mod editors;
 mod exports;
+mod failovers;
 mod fault_search;
 mod file_compatibility;
 mod first_screen;

@@ -3,7 +3,7 @@
 //! A role is looked up when a fault starts. The fault then stays on those pods, even after a failover.
 
 use gameday_algorithms::ids::{ComponentId, FaultId, PodId, ReplicaId};
-use sim_core::Rng;
+use sim_core::{Rng, Time};
 
 use super::Target;
 use super::member_choice::MemberChoice;
@@ -45,6 +45,22 @@ impl World {
         let [role, _] = *self.chaos.roles.get(&fault)?;
         let pods = self.cluster.pods_in(target).into_iter().filter(|pod| self.has_role(*pod, role));
         (role != Role::default()).then(|| pods.collect())
+    }
+
+    /// The pods of `target`, running or not, that lead a shard and can hand it to a follower.
+    pub(super) fn leaders_with_successor(&self, now: Time, fault: FaultId, target: &Target) -> Vec<PodId> {
+        let [role, _] = self.chaos.roles.get(&fault).copied().unwrap_or_default();
+        let mut pods = self.cluster.pods_in(target);
+        for pod in self.cluster.stuck_pods_in(target) {
+            if !pods.contains(&pod) {
+                pods.push(pod);
+            }
+        }
+
+        let can_hand_over =
+            |(data, replica): (ComponentId, ReplicaId)| self.components[data].can_switch_over(now, replica);
+        pods.retain(|pod| self.has_role(*pod, role) && self.led_by(*pod).is_some_and(can_hand_over));
+        pods
     }
 
     /// Narrows `from` to one pod with the role that a fault asks for, if it asks for one. Returns false if there is

@@ -294,6 +294,10 @@ impl World {
                 let stuck = self.cluster.stuck_pods_in(&target);
                 pods = target.draw(stuck, chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
             }
+            Hits::Pods if fault.disruption.selects_leaders() => {
+                let leaders = self.leaders_with_successor(cx.now, id, &target);
+                pods = target.draw(leaders, chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
+            }
             Hits::Nodes if fault.disruption.selects_failed() => {
                 let mut down = self.cluster.nodes_in(&target, true);
                 down.retain(|node| !self.cluster[*node].alive);

@@ -136,6 +136,12 @@ pub trait Disrupt: DynClone {
         false
     }
 
+    /// Whether the victims are the leaders of a database that can hand over to a follower.
+    #[doc(hidden)]
+    fn selects_leaders(&self) -> bool {
+        false
+    }
+
     /// Whether a fault on the pods of a whole zone or region also affects the Raft members there.
     #[doc(hidden)]
     fn includes_members(&self) -> bool {

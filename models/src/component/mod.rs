@@ -410,6 +410,16 @@ pub trait ComponentModel: DynClone {
     #[doc(hidden)]
     fn finish_cpu_work(&mut self, _env: &mut Env<'_, '_>, _id: u32) {}
 
+    /// Called before the run for each operation that a step of the hosting service performs.
+    #[doc(hidden)]
+    fn prepare_for(&mut self, _operation: u8) {}
+
+    /// Whether `replica` leads a shard that has a follower to which it can hand its leadership.
+    #[doc(hidden)]
+    fn can_switch_over(&self, _now: Time, _replica: ReplicaId) -> bool {
+        false
+    }
+
     /// Called when an operator asks `replica` to hand its leadership to another, if it has any.
     #[doc(hidden)]
     fn switch_over(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}

@@ -371,7 +371,10 @@ impl<'q> Env<'_, 'q> {
     pub(super) fn slowness(&self, replica: ReplicaId) -> f64 {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
-        let contention = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
+        // A request that waits for something else, such as a follower, takes no CPU. An event loop is one thread.
+        let waiting = replica.cgroup.map_or(0, |cgroup| self.servers.cpus.queue_length(cgroup));
+        let waiting = if self.servers[replica.service].cpu.event_loop { waiting.min(1) } else { waiting };
+        let contention = cores.map_or(1.0, |cores| 1.0 + waiting as f64 / f64::from(cores));
         let stress = if cores.is_some() { replica.cpu_left() } else { 1.0 };
         let (cpu, disk) = (contention / replica.settings.speed / stress, replica.disk_slowness());
         if disk > 1.0 { cpu.max(disk) } else { cpu }

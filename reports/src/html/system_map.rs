@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use serde_json::{Value, json};
+use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 use super::parts;
@@ -152,5 +153,29 @@ fn marks(results: &Results, ranking: &Ranking<'_>) -> Value {
         let [from, to] = [incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds)];
         Some(json!({ "path": path(*subject), "from": from, "to": to, "text": role.label(), "health": "bad", "isRoot": true }))
     });
-    health.chain(roots).collect()
+    let data = if is_same { data_marks(results) } else { Vec::new() };
+    health.chain(roots).chain(data).collect()
+}
+
+/// The periods in which a component lost writes, each followed by those in which it had two primaries.
+fn data_marks(results: &Results) -> Vec<Value> {
+    let mark = |name: &str, text: &str, from: f64, to: f64| json!({ "path": path(("component", name)), "from": from, "to": to, "text": text, "health": "bad", "isRoot": false });
+
+    let journal = results.entries("journal", ["t_s", "what", "of"]);
+    let seconds = |text: &str| text.parse::<f64>().unwrap_or(0.0);
+
+    let mut marks = Vec::new();
+    for incident in results.troubles.iter().filter(|incident| incident.harm() == Harm::LostWrites) {
+        let [from, to] = [incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds)];
+        marks.push(mark(&incident.subject, "lost writes", from, to));
+
+        let mut during = journal.iter().filter(|[time, ..]| (from..=to).contains(&seconds(time)));
+        while let Some([start, ..]) =
+            during.find(|[_, what, name]| *what == "two primaries" && *name == incident.subject)
+        {
+            let end = during.find(|[_, what, _]| *what == "stepped down").map_or(to, |[time, ..]| seconds(time));
+            marks.push(mark(&incident.subject, "two primaries", seconds(start), end));
+        }
+    }
+    marks
 }

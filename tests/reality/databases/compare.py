@@ -41,7 +41,7 @@ def simulate(gameday: Path, file: Path, schedule: Schedule, seed: int) -> Run:
     if not (out / "summary.csv").exists():
         sys.exit(f"{file.name}, seed {seed}: {process.stderr}")
 
-    with (out / "summary.csv").open() as summary, (out / "series/workloads.csv").open() as series:
+    with (out / "summary.csv").open() as summary, (out / "series/traffic-by-workload.csv").open() as series:
         values = {f"{row['subject']}.{row['metric']}": row["value"] for row in csv.DictReader(summary)}
         rows = list(csv.DictReader(series))
     return {

@@ -53,7 +53,7 @@ fn a_small_or_briefly_raised_replication_lag_is_no_incident() {
 
 #[test]
 fn a_long_replication_lag_recovers_after_the_fault_that_triggered_it() {
-    let slow = r#"(what: Slow(20.0), target: (service: "db"), when: At("1min"), lasts: "30s")"#;
+    let slow = r#"(what: Slow(20.0), target: (service: "db"), when: At("1min"), lasts: "1min")"#;
     let results = database(r#"apply: "20ms""#, slow);
     let backlog = incident(&results, Harm::Backlog);
     assert!(backlog.to_s.is_some(), "{backlog:?}");

@@ -22,7 +22,8 @@ const CUT: &str = r#"faults=[(what: Partition, from: (service: "redis", member: 
 const SWITCHOVER: &str = r#"actions=[(do: Switchover, target: (component: "data"), when: At("30s"))]"#;
 const SLOW_COMMAND: &str = r#"workloads.cron=(to: "redis/hkeys", arrivals: Herd(at: "30s", count: 1))"#;
 /// The client sends a write only when it has the last response, as in the measurements of the real Redis.
-const ONE_AT_A_TIME: &str = r#"workloads.app=(to: "redis/set", users: 1, think: "10ms", policies: [Timeout("30s")])"#;
+const ONE_AT_A_TIME: &str =
+    r#"workloads.app=(to: "redis/set", users: (count: 1, think: "10ms"), policies: [Timeout("30s")])"#;
 const CLUSTER: [&str; 4] = [
     r#"components.data.replication.failover=RedisCluster(node_timeout: "5s")"#,
     "components.data.sharding=Slots(shards: 3)",
@@ -184,17 +185,6 @@ fn a_patroni_leader_that_restarts_within_its_lease_leads_on() {
 }
 
 #[test]
-fn a_run_says_that_it_relied_on_the_fencing_of_after() {
-    let after = r#"components.data.replication.failover=After("5s")"#;
-    let has_note = |results: &Results| results.entries("caveats", ["path"]).contains(&["fencing"]);
-
-    let results = redis(&[after, PAUSE]);
-    assert!(of_data(&results, "lost") == 0.0 && has_note(&results));
-    assert!(!has_note(&redis(&[after, PAUSE, "components.data.replication.fencing=Immediate"])));
-    assert!(!has_note(&redis(&[after, &PAUSE.replace("Pause", "Crash")])));
-}
-
-#[test]
 fn a_role_stays_with_its_pod_and_follows_a_failover() {
     let twice = r#"faults=[(what: Crash, target: (component: "data", member: Leader), when: Times(["20s", "60s"]), lasts: "15s")]"#;
     assert_eq!(of_data(&redis(&[twice]), "failovers"), 2.0);
@@ -209,6 +199,7 @@ fn wrong_roles_and_settings_are_errors() {
         (&PAUSE.replace("Leader", "Leader, shard: 1"), "shards are numbered from 0 to 0"),
         (&PAUSE.replace("member: Leader", "shard: 0"), "`shard` requires"),
         (r#"actions=[(do: Switchover, when: At("30s"))]"#, "must be a database with `Leader` replication"),
+        (&SWITCHOVER.replace(r#""data""#, r#""data", member: Follower"#), "a switchover starts at the leader"),
         ("components.data.replication.min_replicas_max_lag=5s", "requires `min_replicas_to_write`"),
         ("components.data.replication.min_replicas_to_write=3", "at least 4"),
     ] {
@@ -335,4 +326,130 @@ fn a_stale_read_can_lose_a_journey() {
 
     let quorum = run_with(CREATE_THEN_POLL, &[fresh, "components.data.replication=Quorum(write: 2, read: 1)"]);
     assert_eq!(value(&quorum, "workload", "users", "journeys.lost"), 0.0);
+}
+
+#[test]
+fn a_fresh_read_misses_a_write_that_was_lost() {
+    let get = r#"services.redis.endpoints.get=[Use(of: "data", to: "fresh_read")]"#;
+    let journeys = r#"workloads.app=(rate: "20/s", visit: (think: "45s", steps: {
+        "create": (to: "redis/set"), "poll": (to: "redis/get") }))"#;
+    let results = redis(&[get, journeys, "duration=3min", &CUT.replace("40s", "20s")]);
+    near(of_data(&results, "lost"), 600.0, 0.15);
+    near(value(&results, "workload", "app", "journeys.lost"), of_data(&results, "lost"), 0.05);
+}
+
+#[test]
+fn a_master_without_a_majority_refuses_reads_too() {
+    let cut = r#"faults=[(what: Partition, from: (service: "redis"), target: (service: "redis"), when: At("30s"),
+        lasts: "60s")]"#;
+    let reads = r#"services.redis.endpoints.set[1]=Use(of: "data")"#;
+    let others = r#"services.redis.endpoints.hkeys=[Use(of: "data", to: "write")]"#;
+    near(failed(&redis(&[&CLUSTER[..], &[cut, reads, others]].concat())), 6_000.0, 0.05);
+}
+
+#[test]
+fn a_client_stays_with_a_paused_master_while_the_cluster_is_down() {
+    let pause = PAUSE.replace("member: Leader", "member: Leader, shard: 1");
+    near(of_data(&redis(&[&CLUSTER[..], &[&pause.replace("10s", "15s")]].concat()), "lost"), 1_500.0, 0.02);
+}
+
+#[test]
+fn a_shard_is_destroyed_if_its_last_whole_replica_leaves_during_a_copy() {
+    let deletion = r#"faults=[(what: DeletePods, target: (service: "db"), when: At("30s"))]"#;
+    let settings = [deletion, "components.data.volumes=false", r#"services.db.pod=(termination: (pre_stop: "5s"))"#];
+    assert_eq!(of_data(&run_with(FOLLOWERS, &settings), "destroyed"), 1_000_000.0);
+}
+
+#[test]
+fn a_former_leader_is_not_fenced_while_its_replies_are_too_late() {
+    let delay = CUT.replace("Partition", r#"Latency(delay: "8s")"#);
+    near(of_data(&redis(&[&delay]), "lost"), 5_000.0, 0.05);
+}
+
+#[test]
+fn a_follower_whose_acknowledgements_are_too_late_does_not_count() {
+    let delay = CUT.replace("Partition", r#"Latency(delay: "20s")"#);
+    let settings = [
+        "components.data.replication.min_replicas_to_write=1",
+        r#"components.data.replication.failover.down_after="1min""#,
+    ];
+    near(failed(&redis(&[&settings[..], &[&delay]].concat())), 3_000.0, 0.05);
+}
+
+#[test]
+fn a_patroni_leader_that_is_never_fenced_outlives_its_lock() {
+    let cut = r#"faults=[(what: Partition, from: (service: "redis", member: Leader), target: (component: "etcd"),
+        when: At("30s"))]"#;
+    let lost = |fencing: &str| of_data(&redis(&[&PATRONI[..], &[cut, fencing]].concat()), "lost");
+    near(lost("components.data.replication.fencing=Never"), 6_500.0, 0.1);
+    assert_eq!(lost("components.data.replication.fencing=Immediate"), 0.0);
+}
+
+#[test]
+fn a_leader_that_restarts_during_a_failover_without_a_candidate_leads_on() {
+    for seconds in ["5500ms", "6s", "6500ms", "7s"] {
+        let crashes = format!(
+            r#"faults=[
+                (what: Crash, target: (component: "data", member: Follower, count: 2), when: At("20s"), lasts: "5min"),
+                (what: Crash, target: (component: "data", member: Leader), when: At("30s"), lasts: "{seconds}"),
+            ]"#
+        );
+        assert!(failed(&redis(&[&crashes])) < 800.0, "{seconds}");
+    }
+}
+
+#[test]
+fn only_the_pod_with_the_name_of_the_leader_takes_its_place() {
+    let deletions = r#"faults=[
+        (what: DeletePods, target: (service: "redis", pod: 2), when: At("30s")),
+        (what: DeletePods, target: (service: "redis", pod: 0), when: At("38s")),
+    ]"#;
+    let pods = [r#"services.redis.pod=(startup: "10s")"#, "services.redis.stateful=(pod_management: Parallel)"];
+    let results = redis(&[&pods[..], &[deletions, "components.data.volumes=false"]].concat());
+    assert_eq!([of_data(&results, "destroyed"), of_data(&results, "failovers")], [0.0, 1.0]);
+}
+
+#[test]
+fn a_switchover_replaces_a_failed_leader_or_hits_nothing() {
+    let manual = "components.data.replication.failover=Manual";
+    let later = SWITCHOVER.replace("30s", "35s");
+    for fault in [PAUSE.to_owned(), PAUSE.replace("Pause", "Crash")] {
+        assert_eq!(of_data(&redis(&[manual, &fault, &later]), "failovers"), 1.0, "{fault}");
+    }
+
+    let crash = PAUSE.replace("Pause", "Crash").replace("Leader", "Follower, count: 2");
+    let results = redis(&[&crash, &later]);
+    let has_missed =
+        results.of_kind("action").any(|result| result.metric.name.starts_with("missed") && result.value > 0.0);
+    assert!(has_missed && of_data(&results, "failovers") == 0.0);
+}
+
+#[test]
+fn a_former_leader_stops_waiting_for_synchronous_followers() {
+    let leader = r#"components.data.replication=Leader(failover: After("5s"), fencing: Never, clients: StayUntilError,
+        synchronous: Any(1), patience: "10s")"#;
+    let users = ONE_AT_A_TIME.replace(r#"Timeout("30s")"#, "");
+    assert!(of_data(&redis(&[leader, &users, CUT]), "lost") > 7_000.0);
+}
+
+#[test]
+fn separate_sentinels_do_not_notice_a_cut_between_the_replicas() {
+    let separate = ["services.redis.replicas=2", "components.data.replication.failover.separate=true"];
+    assert_eq!(of_data(&redis(&[&separate[..], &[CUT]].concat()), "failovers"), 0.0);
+}
+
+#[test]
+fn a_follower_copies_everything_only_after_a_crash() {
+    let settings = [
+        "services.redis.replicas=2",
+        "components.data.records=1000000",
+        "components.data.replication.min_replicas_to_write=1",
+    ];
+    let failed_after = |what: &str| {
+        let fault =
+            format!(r#"faults=[(what: {what}, target: (component: "data", member: Follower), when: At("30s"))]"#);
+        failed(&redis(&[&settings[..], &[&fault]].concat()))
+    };
+    assert!(failed_after("DeletePods") < 200.0);
+    near(failed_after("Crash"), 2_500.0, 0.1);
 }

@@ -42,7 +42,14 @@ impl Assembly<'_> {
                 guests: guests.remove(name.as_str()).unwrap_or_default().into_values().collect(),
                 seed: Seed::new(self.seed.stream(&format!("component/{name}")).next_u64()),
             };
-            world.add_component(component.build(context));
+            let mut model = component.build(context);
+            for steps in keeper.iter().flat_map(|service| self.service(*service).endpoints.values()) {
+                for operation in scenario.uses(steps, name) {
+                    model.prepare_for(operation as u8);
+                }
+            }
+            world.add_component(model);
+
             let connections = component.properties().connections;
             if connections.is_some_and(|connections| connections.keeps_former_primary == Some(true)) {
                 world.keep_former_primary(id);

@@ -60,7 +60,7 @@ impl Check<'_> {
     /// target of an action that `needs_leader`.
     pub(super) fn database_role(&mut self, path: &str, target: &Target, needs_leader: bool) {
         let member = target.member.filter(|_| !target.is_outside_pods());
-        if member.is_none() && target.shard.is_some() {
+        if member.is_none() && target.shard.is_some() && !needs_leader {
             return self.invalid(&format!("{path}.shard"), "`shard` requires a database and its `member`");
         }
         if member.is_none() && !needs_leader {
@@ -80,6 +80,9 @@ impl Check<'_> {
 
         if matches!(member, Some(MemberChoice::Number(_))) {
             self.invalid(&format!("{path}.member"), "the replicas of a database have no number; select one with `pod`");
+        }
+        if needs_leader && member == Some(MemberChoice::Follower) {
+            self.invalid(&format!("{path}.member"), "a switchover starts at the leader; remove `member`");
         }
         if target.shard >= Some(scenario.shards_of(name)) {
             self.out_of_range(&format!("{path}.shard"), "shards", scenario.shards_of(name).into());

@@ -61,7 +61,7 @@ impl Check<'_> {
 
     /// Checks that a fault with `new_pods: true` has a lasting effect on all pods that match its target.
     fn new_pods(&mut self, path: &str, fault: &Fault) {
-        let Target { count, percent, .. } = fault.target;
+        let Target { count, percent, member, .. } = fault.target;
         if !fault.what.properties().extends_to_new_pods {
             let name = fault.what.name();
             self.invalid(
@@ -70,6 +70,8 @@ impl Check<'_> {
             );
         } else if fault.target.is_outside_pods() {
             self.invalid(path, "the target has no pods");
+        } else if member.is_some() {
+            self.invalid(path, "cannot be combined with `member`, because a new pod has no role yet");
         } else if count.is_some() || percent.is_some() || matches!(fault.when, Schedule::Monkey(_) | Schedule::Each(_))
         {
             self.invalid(

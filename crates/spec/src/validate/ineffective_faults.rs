@@ -109,7 +109,7 @@ impl EffectCheck<'_> {
         if let Some(name) = target.component.as_ref().or(from.component.as_ref()) {
             return self.no_effect_on_component(name);
         }
-        if target.member.or(from.member).is_some() {
+        if target.is_outside_pods() || from.is_outside_pods() {
             return None;
         }
         // Do not warn about a fault that targets a sidecar: validation has already checked that it can affect that
@@ -225,7 +225,7 @@ impl EffectCheck<'_> {
         let target = &self.fault.target;
         let is_severe = |impact: &Impact| matches!(impact, Impact::Slowdown(factor) if *factor > HARMLESS_SLOWDOWN);
 
-        target.member.is_some()
+        target.is_outside_pods()
             && target.component.is_none()
             && matches!(self.properties.needs, Some(Prerequisite::Work | Prerequisite::Cpu))
             && self.properties.impacts.iter().any(is_severe)

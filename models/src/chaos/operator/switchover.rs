@@ -15,7 +15,8 @@ use crate::world::World;
 /// Moves the leadership of a database away from the target pods, as in
 /// `(do: Switchover, target: (component: "data"))`.
 ///
-/// Limitations: it needs a leader whose process runs, and a follower that is in sync.
+/// Limitations: it hits nothing without a follower that is in sync, or if the leader's pod is gone. With `Lease`, the
+/// leader must be running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Switchover {}
@@ -41,6 +42,10 @@ impl Act for Switchover {
 }
 
 impl Disrupt for Switchover {
+    fn selects_leaders(&self) -> bool {
+        true
+    }
+
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let leaders: Vec<_> = injection.pods().iter().filter_map(|pod| world.led_by(*pod)).collect();
         for (component, replica) in leaders {

@@ -95,6 +95,9 @@ pub enum State {
     Down,
 }
 
+/// The position of a write that no replica has.
+const LOST: Position = Position::MAX;
+
 /// The interval at which the leader flushes asynchronous commits to disk (`wal_writer_delay`).
 const FLUSH: SimDuration = SimDuration::from_millis(200);
 
@@ -198,6 +201,8 @@ pub struct ShardReplicas {
     /// The writes that await acknowledgement, in log order: position, writer and start time.
     waiting: VecDeque<(Position, u64, Time)>,
     first_lost: Option<u64>,
+    /// The position of the last acknowledged write of every key, or [`LOST`]. It is kept only for fresh reads.
+    history: Option<BTreeMap<u64, Position>>,
     /// Whether the wait for synchronous followers timed out, so that the leader replicates asynchronously.
     is_asynchronous: bool,
     /// The time that a follower takes to apply a write. `None` if the caller reports when it has.
@@ -227,6 +232,7 @@ impl ShardReplicas {
             undecided,
             waiting,
             first_lost: None,
+            history: None,
             is_asynchronous: false,
             apply: Some(following.apply),
         }
@@ -380,6 +386,23 @@ impl ShardReplicas {
         })
     }
 
+    /// Starts to remember every key, so that [`ShardReplicas::is_lost`] can answer.
+    pub(super) fn keep_history(&mut self) {
+        self.history.get_or_insert_default();
+    }
+
+    /// Records a write that a former leader has acknowledged.
+    pub(super) fn lose_write(&mut self, key: u64) {
+        if let Some(history) = &mut self.history {
+            history.insert(key, LOST);
+        }
+    }
+
+    /// Whether the last acknowledged write of `key` has been lost.
+    pub(super) fn is_lost(&self, key: u64) -> bool {
+        self.history.as_ref().is_some_and(|history| history.get(&key) == Some(&LOST))
+    }
+
     /// Appends a write on the leader. Returns true if it is acknowledged immediately. Otherwise
     /// [`ShardReplicas::committed`] returns `writer` later.
     ///
@@ -431,6 +454,9 @@ impl ShardReplicas {
         if let Some(entry) = index.and_then(|index| self.log.get_mut(index as usize)) {
             entry.is_acknowledged = true;
             self.acknowledged.insert(entry.key, position);
+            if let Some(history) = &mut self.history {
+                history.insert(entry.key, position);
+            }
         }
     }
 
@@ -594,6 +620,11 @@ impl ShardReplicas {
         self.settled -= older;
         self.acknowledged.retain(|_, position| *position <= last);
         self.undecided.retain(|_, position| *position <= last);
+        if let Some(history) = self.history.as_mut().filter(|_| lost > 0) {
+            for position in history.values_mut().filter(|position| **position > last) {
+                *position = LOST;
+            }
+        }
         for copy in self.copies.iter_mut().flatten() {
             let surplus = copy.sent().saturating_sub(last) as usize;
             copy.pending.truncate(copy.pending.len().saturating_sub(surplus));

@@ -1,6 +1,6 @@
 //! The membership of a shard: which service replica hosts each copy of the data, and its state.
 
-use gameday_algorithms::ids::ReplicaId;
+use gameday_algorithms::ids::{PodId, ReplicaId};
 use gameday_algorithms::place::Place;
 
 use super::CopyId;
@@ -10,8 +10,12 @@ use crate::component::Env;
 #[derive(Clone, Copy, Debug)]
 pub struct Member {
     pub replica: ReplicaId,
-    /// The identity of the pod. It distinguishes successive pods that use the same replica slot.
+    /// The identity of the pod for random choices. The replacement of a StatefulSet's pod has the same.
     pub identity: u64,
+    /// Distinguishes successive pods that use the same replica slot.
+    pub(super) pod: Option<PodId>,
+    /// The pod's number, if it belongs to a StatefulSet.
+    pub(super) ordinal: Option<u32>,
     pub place: Place,
     /// Whether the replica's process is running.
     pub is_up: bool,
@@ -21,6 +25,24 @@ pub struct Member {
 }
 
 impl Member {
+    /// The member on a replica that has just started to listen.
+    pub(super) fn new(env: &Env<'_, '_>, replica: ReplicaId) -> Member {
+        Member {
+            replica,
+            identity: env.identity(replica),
+            pod: env.pod_of(replica),
+            ordinal: env.ordinal_of(replica),
+            place: env.place(replica),
+            is_up: true,
+            is_early: false,
+        }
+    }
+
+    /// Whether its pod is terminating or has been deleted.
+    pub(super) fn is_gone(&self, env: &Env<'_, '_>) -> bool {
+        env.is_gone(self.replica, self.identity) || env.pod_of(self.replica) != self.pod
+    }
+
     /// Whether its process is running and not paused.
     pub fn runs(&self, env: &Env<'_, '_>) -> bool {
         self.is_up && !env.is_paused(self.replica)
@@ -28,7 +50,7 @@ impl Member {
 
     /// Whether its pod and node are there, even if its process has crashed.
     pub fn has_pod(&self, env: &Env<'_, '_>) -> bool {
-        self.is_up || !env.is_gone(self.replica, self.identity) && !env.has_vanished(self.replica)
+        self.is_up || !self.is_gone(env) && !env.has_vanished(self.replica)
     }
 }
 

@@ -11,16 +11,23 @@ impl Data {
     fn remove_member(&mut self, env: &mut Env<'_, '_>, number: u16, copy: CopyId) {
         self.cancel_work(number, copy);
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
+        let was_whole = replication.is_whole(env.now, copy);
         members.remove(copy);
         replication.leave(env, members, copy);
+
+        // The replicas that were still copying the shard have nothing left to copy.
+        let is_there = members.iter().any(|(id, _)| replication.is_whole(env.now, id));
+        if was_whole && !is_there && members.iter().next().is_some() {
+            self.lose(env, number..number + 1, false);
+        }
     }
 
     /// Removes a leader without a volume, whose place was kept for its next pod, once it has a successor.
     pub(super) fn remove_replaced_leader(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let Shard { members, replication, .. } = &self.shards[usize::from(number)];
-        let replaced = members.iter().find(|(id, member)| {
-            !member.is_up && env.is_gone(member.replica, member.identity) && !replication.keeps_place(*id, false)
-        });
+        let replaced = members
+            .iter()
+            .find(|(id, member)| !member.is_up && member.is_gone(env) && !replication.keeps_place(*id, false));
         if let Some((id, _)) = replaced {
             self.remove_member(env, number, id);
         }
@@ -36,7 +43,7 @@ impl Data {
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let member = members.get_mut(copy).expect("the entry was just looked up");
         member.is_up = false;
-        let is_gone = env.is_gone(replica, member.identity);
+        let is_gone = member.is_gone(env);
         if !replication.keeps_place(copy, self.settings.volumes || !is_gone) {
             return self.remove_member(env, number, copy);
         }
@@ -56,19 +63,19 @@ impl Data {
     /// Adds a replica to its shard when its process starts listening.
     pub(super) fn join(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let number = env.shard(replica).1;
-        let identity = env.identity(replica);
-        let place = env.place(replica);
         let volumes = self.settings.volumes;
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-        let member = Member { replica, identity, place, is_up: true, is_early: false };
-        let is_own = |(_, member): &(CopyId, &Member)| member.replica == replica && member.identity == identity;
-        let is_left = |(_, member): &(CopyId, &Member)| !member.is_up && env.is_gone(member.replica, member.identity);
+        let member = Member::new(env, replica);
+        let is_own = |(_, other): &(CopyId, &Member)| other.replica == replica && other.pod == member.pod;
+        let is_left = |(_, other): &(CopyId, &Member)| !other.is_up && other.is_gone(env);
         let own = members.iter().find(is_own).map(|(id, _)| id);
         let left: Vec<_> = members.iter().filter(is_left).map(|(id, _)| id).collect();
         // Prefer to reuse the volume of the previous pod in this replica slot, so that no replica ends up with two
         // volumes.
         let is_here = |id: &&CopyId| members.get(**id).is_some_and(|member| member.replica == replica);
-        let is_awaited = |id: &&CopyId| replication.keeps_place(**id, volumes);
+        // Without a volume, only its name tells the others that a pod is the former leader.
+        let has_same_name = |id: CopyId| members.get(id).is_some_and(|other| other.ordinal == member.ordinal);
+        let is_awaited = |id: &&CopyId| replication.keeps_place(**id, volumes) && (volumes || has_same_name(**id));
         let successor = left.iter().filter(is_awaited).find(is_here).or(left.iter().find(is_awaited));
         if let Some(id) = own.or(successor.copied()) {
             let before = members.get_mut(id).expect("the entry was just looked up");
@@ -79,7 +86,9 @@ impl Data {
             return;
         }
 
-        for id in left {
+        let is_dropped = |id: &&CopyId| is_here(id) || !replication.keeps_place(**id, volumes);
+        let dropped: Vec<CopyId> = left.iter().filter(is_dropped).copied().collect();
+        for id in dropped {
             self.remove_member(env, number, id);
         }
         let Shard { members, replication, .. } = &self.shards[usize::from(number)];

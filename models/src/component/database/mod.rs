@@ -190,6 +190,10 @@ struct Shard {
 }
 
 impl Shard {
+    fn is_led_by(&self, replica: ReplicaId) -> bool {
+        self.replication.leader().and_then(|id| self.members.get(id)).is_some_and(|member| member.replica == replica)
+    }
+
     /// The replicas that are running and have completed their initial sync.
     fn synced_members(&self, now: Time) -> impl Iterator<Item = &Member> {
         self.members
@@ -727,6 +731,18 @@ impl ComponentModel for Data {
         self.continue_work(env, id);
     }
 
+    fn prepare_for(&mut self, operation: u8) {
+        if operation == self.fresh_read {
+            for shard in &mut self.shards {
+                shard.replication.keep_history();
+            }
+        }
+    }
+
+    fn can_switch_over(&self, now: Time, replica: ReplicaId) -> bool {
+        self.shards.iter().any(|shard| shard.is_led_by(replica) && shard.replication.can_switch_over(now))
+    }
+
     fn switch_over(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let number = env.shard(replica).1;
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
@@ -737,8 +753,7 @@ impl ComponentModel for Data {
     }
 
     fn is_leader(&self, replica: ReplicaId) -> bool {
-        let mut leaders = self.shards.iter().filter_map(|shard| shard.members.get(shard.replication.leader()?));
-        leaders.any(|member| member.replica == replica)
+        self.shards.iter().any(|shard| shard.is_led_by(replica))
     }
 
     /// Starts moving data to the shards that are still empty.
@@ -793,11 +808,12 @@ impl ComponentModel for Data {
 
     fn route(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery, client: Client) -> (u16, EligibleReplicas) {
         let number = query.shard.unwrap_or_else(|| self.shard_of(query.key, query.home));
-        let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
-        if self.stopping_shards > 0 {
-            return (number, EligibleReplicas::Nobody);
-        }
-        (number, replication.route(env, members, client, self.writes.contains(&query.endpoint)))
+        let Shard { members, replication, stops_all, .. } = &mut self.shards[usize::from(number)];
+        let eligible = replication.route(env, members, client, self.writes.contains(&query.endpoint));
+
+        // The leader that the others take for failed does not tell its clients that the cluster is down.
+        let goes_to_failed_leader = *stops_all && matches!(eligible, EligibleReplicas::Only(_));
+        (number, if self.stopping_shards == 0 || goes_to_failed_leader { eligible } else { EligibleReplicas::Nobody })
     }
 
     fn call_failed(&mut self, now: Time, query: &RoutingQuery, client: Client, outcome: Outcome) {

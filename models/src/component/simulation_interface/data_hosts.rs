@@ -1,9 +1,9 @@
 //! What a component can do with the replicas that host its data: use their CPU, and see who reaches them.
 
-use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::ids::{PodId, ReplicaId, TaskId};
 use gameday_algorithms::network;
 use gameday_algorithms::place::Place;
-use sim_core::{SimDuration, Time};
+use sim_core::{RequestRng, SimDuration, Time};
 
 use super::Env;
 use crate::chaos::Side;
@@ -29,9 +29,31 @@ impl Env<'_, '_> {
         None
     }
 
-    /// How much longer than `usual` disk work takes on a replica.
+    pub(in crate::component) fn pod_of(&self, replica: ReplicaId) -> Option<PodId> {
+        self.servers[replica].pod
+    }
+
+    /// The number of a replica's pod, if it belongs to a StatefulSet.
+    pub(in crate::component) fn ordinal_of(&self, replica: ReplicaId) -> Option<u32> {
+        let pod = self.cluster.pod(self.servers[replica].pod?)?;
+        self.cluster.stateful_set(pod.replica_set).map(|_| pod.serial)
+    }
+
+    /// Whether packets pass between `side` and the machine of a replica.
+    pub(in crate::component) fn is_reached_from(&self, side: Side, replica: ReplicaId) -> bool {
+        !self.has_vanished(replica) && !self.are_partitioned(side, Side::Replica(replica))
+    }
+
+    /// Draws how much faults delay a message to a replica and its reply. The draw is the same throughout a second.
+    pub(in crate::component) fn added_round_trip(&self, from: Side, to: ReplicaId, rng: RequestRng) -> SimDuration {
+        let second = self.now.as_nanos() / SimDuration::from_secs(1).as_nanos();
+        self.message_delays().round_trips(1, from, Side::Replica(to), rng.branch(second).branch(self.identity(to)))
+    }
+
+    /// How much longer work that usually takes `usual` waits for a slow disk than for a slow CPU.
     pub(in crate::component) fn added_disk_time(&self, replica: ReplicaId, usual: SimDuration) -> SimDuration {
-        usual.scale((self.servers[replica].disk_slowness() - 1.0).max(0.0))
+        let replica = &self.servers[replica];
+        usual.scale((replica.disk_slowness() - (1.0 / replica.settings.speed).max(1.0)).max(0.0))
     }
 
     /// The number of requests that a replica has given a worker so far.
@@ -55,7 +77,7 @@ impl Env<'_, '_> {
             Client::Workload(workload, region) => Side::Client(workload, region),
             Client::Replica(caller) => Side::Replica(caller),
         };
-        !self.has_vanished(replica) && !self.are_partitioned(side, Side::Replica(replica))
+        self.is_reached_from(side, replica)
     }
 
     /// If packets pass again, when a client next retransmits what it first `sent` to a replica at that time.

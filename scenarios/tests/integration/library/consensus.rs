@@ -208,7 +208,8 @@ fn a_primary_that_cannot_renew_its_lease_steps_down_before_a_successor_is_electe
     let served = |from: f64, to: f64| share_ok(&results, "writers", from.ceil(), to.floor());
     assert_eq!(served(0.0, down[0].1), 1.0);
     assert_eq!(served(down[0].1, elected[1].1), 0.0);
-    assert_eq!(served(elected[1].1, 300.0), 1.0);
+    // The promotion takes 1.5 s.
+    assert_eq!(served(elected[1].1 + 1.5, 300.0), 1.0);
 
     // While the store is down, no replica can take the lease. The primary still steps down, and is re-elected
     // afterwards.

@@ -98,6 +98,8 @@ impl Generator {
             "backup: (every: \"3min\", log_every: \"5s\")",
             "backup: (every: \"2min\", at: \"30s\", keep: \"5min\", broken: \"40%\", drill_every: \"3min\"), copy_rate: \"20kB\"",
         ]);
+        // A backup needs data on disk.
+        let more = if replication.contains("persistence: Off") && more.contains("backup") { "" } else { more };
         DatabaseSpec {
             settings: format!("sharding: {sharding}, replication: {replication}, records: 1000, {more}"),
             servers: shards * (copies + self.rng.below(3)),

@@ -184,7 +184,8 @@ spec: {numberOfInstances: 2, patroni: {ttl: 25, maximum_lag_on_failover: 4194304
     assert_eq!(leader(&imported), r#"failover:Lease("store-lease"),maximum_lag_on_failover:"4MiB""#);
     assert_eq!(shown(&imported, "components.store-lease.lease"), "\"25s\"");
     assert!(imported.omission("patroni").is_none());
-    let results = imported.run(&["duration=60s", &crash("store", 0)]);
+    let lasting_crash = crash("store", 0).replace("when:", r#"lasts: "40s", when:"#);
+    let results = imported.run(&["duration=60s", &lasting_crash]);
     assert_eq!(metric(&results, "component", "store-data", "failovers"), 1.0);
 }
 

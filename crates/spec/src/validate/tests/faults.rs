@@ -87,7 +87,6 @@ fn invalid_fault_times_are_rejected() {
     let output = errors_after(&[
         ("At(\"5min\")", "At(\"30min\")"),
         ("lasts: \"5min\"", "lasts: \"0s\""),
-        ("when: At(\"10min\")", "when: At(\"10min\"), lasts: \"1min\""),
         (
             "what: Crash, target: (service: \"shop\", percent: \"50%\"), when: At(\"10min\")",
             "what: Reclaim(\"30s\"), when: At(\"10min\"), lasts: \"5min\"",
@@ -105,12 +104,6 @@ fn invalid_fault_times_are_rejected() {
        |
     36 |         (what: LoseNodes, target: (region: "eu", zone: 1), when: At("5min"), lasts: "0s"),
        |                                                                                     ^^^^ at faults[0].lasts
-
-    error[E007]: a crash is instantaneous and containers restart automatically; remove this field
-      --> shop.ron:37:92
-       |
-    37 |         (what: Crash, target: (service: "shop", percent: "50%"), when: At("10min"), lasts: "1min"),
-       |                                                                                            ^^^^^^ at faults[1].lasts
 
     error[E007]: reclaimed nodes are removed permanently; remove this field
       --> shop.ron:37:58

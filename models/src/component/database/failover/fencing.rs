@@ -145,6 +145,11 @@ impl Guards {
     pub(crate) fn refuse(&self, now: Time) -> bool {
         self.followers.iter().chain(&self.majority).any(|guard| guard.refuses(now))
     }
+
+    /// A leader without a majority takes the whole cluster for down.
+    pub(crate) fn refuse_reads(&self, now: Time) -> bool {
+        self.majority.is_some_and(|guard| guard.refuses(now))
+    }
 }
 
 #[cfg(test)]

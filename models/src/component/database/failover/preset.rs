@@ -12,6 +12,8 @@ pub struct Preset {
     /// The interval of the pings that the leader must find time to answer. Without pings, only a leader that is down,
     /// paused or cut off is silent.
     pub ping_every: Option<SimDuration>,
+    /// How long a watcher waits for a reply before it takes a replica for down.
+    pub ping_timeout: Option<SimDuration>,
     /// The time from the decision for a follower until it accepts writes.
     pub promotion: SimDuration,
     pub fencing: Fencing,
@@ -30,6 +32,8 @@ pub enum Watchers {
     Followers,
     /// A process beside each replica. It shares the replica's pod and network, but outlives a crash of the server.
     Sidecars,
+    /// Machines of their own, which never fail. They are in the zones of the followers.
+    Separate,
     /// The leaders of the other shards.
     OtherLeaders,
 }
@@ -37,7 +41,7 @@ pub enum Watchers {
 /// What a replica does when it returns.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rejoin {
-    /// Whether a follower copies the whole shard after a restart, or if it has writes that its leader lacks. Otherwise
+    /// Whether a follower copies the whole shard after a crash, or if it has writes that its leader lacks. Otherwise
     /// it rewinds its log.
     pub copies_everything: bool,
     /// How long a leader waits before it starts to send a copy.

@@ -104,6 +104,7 @@ impl Settings for RedisCluster {
         Preset {
             watchers: Watchers::OtherLeaders,
             ping_every: Some((self.node_timeout / 2).min(SimDuration::from_secs(1))),
+            ping_timeout: Some(self.node_timeout),
             fencing: Fencing::After(SimDuration::ZERO),
             isolation_timeout: Some(self.node_timeout),
             clients: Clients::StayUntilError,

@@ -47,7 +47,7 @@ pub struct Sentinel {
     /// After a failover that found no replica to promote, the next waits for twice this time. Default: 3min.
     /// Upstream: Sentinel `failover-timeout`.
     pub failover_timeout: SimDuration,
-    /// Whether the Sentinels run on machines of their own, where they never fail and reach what the followers reach.
+    /// Whether the Sentinels run on machines of their own, in the followers' zones, where they never fail.
     /// Default: false, for one Sentinel in each replica's pod.
     pub separate: bool,
 }
@@ -86,8 +86,9 @@ impl Settings for Sentinel {
 
     fn preset(&self) -> Preset {
         Preset {
-            watchers: if self.separate { Watchers::Followers } else { Watchers::Sidecars },
+            watchers: if self.separate { Watchers::Separate } else { Watchers::Sidecars },
             ping_every: Some(self.ping_period()),
+            ping_timeout: Some(self.down_after),
             fencing: Fencing::After(INFO_PERIOD),
             clients: Clients::StayUntilError,
             has_forced_switchover: true,

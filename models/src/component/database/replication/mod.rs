@@ -212,6 +212,16 @@ pub trait Replicate: DynClone {
     #[doc(hidden)]
     fn process_ended(&mut self, _env: &Env<'_, '_>, _replica: ReplicaId) {}
 
+    /// Called before the run if fresh reads must notice lost writes.
+    #[doc(hidden)]
+    fn keep_history(&mut self) {}
+
+    /// Whether the leader has a follower to which it can hand its leadership.
+    #[doc(hidden)]
+    fn can_switch_over(&self, _now: Time) -> bool {
+        false
+    }
+
     /// Called when an operator asks a replica to hand its leadership to a follower.
     #[doc(hidden)]
     fn switch_over(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId) {}

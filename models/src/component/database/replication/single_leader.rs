@@ -15,7 +15,6 @@ use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 
 use super::leader::{LAG, LOST, Leader, Reads, TWO_PRIMARIES};
 use super::{Batch, Ended, Read, Replicate, Serving, Write};
-use crate::component::database::CopyId;
 use crate::component::database::failover::clients::{Client, Clients, Connections, breaks_connection};
 use crate::component::database::failover::detection::Pings;
 use crate::component::database::failover::fencing::{FormerLeader, Guards};
@@ -24,6 +23,7 @@ use crate::component::database::failover::{LeaderRace, Promote};
 use crate::component::database::log_replication::{Commit, LogReplicationSettings, ShardReplicas, State};
 use crate::component::database::members::Members;
 use crate::component::database::persistence::{Persistence, SavedData};
+use crate::component::database::{CopyId, FRESH_READ};
 use crate::component::{AccessContext, EligibleReplicas, Env, SideEffect};
 use crate::requests::attribution::{Mechanism, ReplicationLag};
 
@@ -58,8 +58,7 @@ pub(super) struct SingleLeader {
     has_stepped_down: bool,
     guards: Guards,
     former_leaders: Vec<FormerLeader>,
-    /// The writes that wait at a former leader for synchronous followers.
-    stranded: Vec<(CopyId, u64)>,
+    stranded: Vec<former_leaders::Stranded>,
     connections: Connections,
     /// The finished writes that `look` has yet to return, such as those that failed because their leader was replaced.
     ended: Vec<Ended>,
@@ -160,6 +159,13 @@ impl SingleLeader {
         }
     }
 
+    /// Whether the leader restarted during a failover that has since been given up.
+    fn has_outlasted_failover(&self, now: Time, members: &Members) -> bool {
+        let is_held_down =
+            |id| self.copies.state(id) == State::Down && members.get(id).is_some_and(|member| member.is_up);
+        self.lost_since.is_some() && self.copies.leader().is_some_and(is_held_down) && !self.failover.goes_ahead(now)
+    }
+
     /// Draws what faults add to the next message from the leader to a follower, and to its acknowledgement.
     fn draw_delays(&mut self, env: &Env<'_, '_>, members: &Members, id: CopyId, rng: RequestRng) {
         let Some((leader, follower)) = self.copies.leader().and_then(|leader| members.get(leader)).zip(members.get(id))
@@ -199,13 +205,16 @@ impl SingleLeader {
         }
         let is_empty = self.empty.contains(&id);
         let saved = self.saved.as_mut().and_then(|saved| saved.restart(env.now, id, is_leader));
+        // A snapshot records its place in the log, so a follower that has saved everything goes on from there.
+        let received = self.copies.last() - self.copies.missing(env.now, id);
+        let can_resume = saved.is_some_and(|position| position == received);
         if let Some(position) = if is_empty { Some(0) } else { saved } {
             let lost = self.copies.roll_back(env.now, id, position);
             if is_leader {
                 self.note_loss(env, lost, Mechanism::LeaderWithoutData);
             }
         }
-        if !is_leader && (is_empty || self.preset.rejoin.copies_everything) {
+        if !is_leader && (is_empty || self.preset.rejoin.copies_everything && !can_resume) {
             self.request_copy(env.now, id);
         }
     }
@@ -371,6 +380,14 @@ impl Replicate for SingleLeader {
         }
     }
 
+    fn keep_history(&mut self) {
+        self.copies.keep_history();
+    }
+
+    fn can_switch_over(&self, now: Time) -> bool {
+        self.successor(now).is_some()
+    }
+
     fn switch_over(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
         if self.copies.leader() == Some(copy) {
             self.transfer_leadership(env, members, self.preset.has_forced_switchover);
@@ -466,10 +483,16 @@ impl Replicate for SingleLeader {
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
+        if self.guards_of(env.now, copy).is_some_and(|guards| guards.refuse_reads(env.now)) {
+            env.note_mechanism(Mechanism::IsolatedPrimary);
+            return None;
+        }
         if self.settings.reads != Reads::Leader {
             env.emit(LAG, self.copies.lag(env.now, copy).as_nanos());
         }
-        Some(Read { at: env.now, missed: usize::from(self.copies.is_stale(env.now, copy, user.key)) })
+
+        let is_lost = user.does == FRESH_READ && !self.is_former_leader(copy) && self.copies.is_lost(user.key);
+        Some(Read { at: env.now, missed: usize::from(is_lost || self.copies.is_stale(env.now, copy, user.key)) })
     }
 
     fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
@@ -509,7 +532,7 @@ impl Replicate for SingleLeader {
 
     fn give_up(&mut self, writer: u64) {
         self.copies.give_up(writer);
-        self.stranded.retain(|(_, other)| *other != writer);
+        self.stranded.retain(|stranded| stranded.task.word() != writer);
     }
 
     fn look(&mut self, env: &mut Env<'_, '_>, members: &Members, serving: Serving) -> Vec<Ended> {
@@ -522,10 +545,12 @@ impl Replicate for SingleLeader {
             self.detect(env, members);
         }
         self.choose_successor(env, members, serving);
-        if self.watch_former_leaders(env, members) {
+        self.release_stranded(env);
+        if self.watch_former_leaders(env, members) || self.has_outlasted_failover(env.now, members) {
             self.update_states(env, members);
             self.update_guards(env, members);
-        } else if !self.former_leaders.is_empty() {
+            self.detect(env, members);
+        } else if !self.former_leaders.is_empty() || env.message_delays().exist() {
             self.update_guards(env, members);
         }
         std::mem::take(&mut self.ended)
@@ -538,7 +563,8 @@ impl Replicate for SingleLeader {
     fn next(&self, now: Time) -> Option<Time> {
         let ping = self.pings.as_ref().map(|pings| pings.next(now));
         let fenced = self.former_leaders.iter().filter_map(|former| former.fenced_at(self.preset.fencing));
-        self.copies.next(now).into_iter().chain(self.next_poll).chain(ping).chain(fenced).min()
+        let released = self.stranded.first().and_then(|stranded| self.patience_ends(stranded.at));
+        self.copies.next(now).into_iter().chain(self.next_poll).chain(ping).chain(fenced).chain(released).min()
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {

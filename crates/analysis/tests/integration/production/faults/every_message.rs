@@ -105,7 +105,11 @@ const MESSAGES: [(Message, &str, &[&str]); 9] = [
         ],
     ),
     (Message::Raft, "Raft", &["consensus.rs"]),
-    (Message::Replication, "Database replication", &["replication/leader.rs", "replication/quorum.rs"]),
+    (
+        Message::Replication,
+        "Database replication",
+        &["replication/single_leader.rs", "single_leader/watching.rs", "data_hosts.rs", "replication/quorum.rs"],
+    ),
     (Message::StoreLease, "Leases in a store", &["raft_key_value_store/lock.rs"]),
     (Message::HealthCheck, "Proxy health checks", &["health_checks.rs"]),
     (Message::Probe, "Probes", &["probing.rs"]),

@@ -132,8 +132,9 @@ fn no_fault_on_pods_nodes_zones_or_regions_is_silently_ignored() {
 #[test]
 fn no_fault_on_a_component_is_silently_ignored() {
     let affected = check_all(&COMPONENTS.map(|name| format!("component: {name:?}")));
-    // Twelve faults affect each of the four remote components, and twelve affect the store.
-    assert_eq!(affected, 4 * 12 + 12);
+    // Twelve faults affect each of the four remote components, and twelve affect the store. Nineteen affect the pods
+    // of the database.
+    assert_eq!(affected, 4 * 12 + 12 + 19);
 }
 
 #[test]

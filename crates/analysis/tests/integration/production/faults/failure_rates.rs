@@ -87,7 +87,7 @@ fn settings_that_contradict_a_rate_or_a_repair_time_are_rejected() {
         (r#"Pause, when: Each(mean: "0s")"#, "must be longer"),
         (r#"Flush("pages"), when: Each(mean: "1h")"#, "use Random"),
         (r#"Slow(2.0), when: Each(mean: "1h"), new_pods: true"#, "select existing pods"),
-        (r#"Crash, when: At("1h"), lasts: Exponential(mean: "1min")"#, "instantaneous"),
+        (r#"DeletePods, when: At("1h"), lasts: Exponential(mean: "1min")"#, "remove this field"),
         (r#"Pause, when: At("1h"), lasts: Uniform(low: "2s", high: "1s")"#, "faults[0].lasts"),
     ];
     for (fault, expected) in cases {

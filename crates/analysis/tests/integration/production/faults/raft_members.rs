@@ -140,7 +140,7 @@ fn a_member_that_cannot_exist_is_rejected() {
         (r#"target: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
         (r#"target: (component: "kv", member: Follower, count: 3)"#, "followers is 2"),
         (r#"target: (component: "kv", member: Leader, count: 2)"#, "selects one member"),
-        (r#"target: (service: "app", member: Leader)"#, "a service has none"),
+        (r#"target: (service: "app", member: Leader)"#, "must be a database with `Leader` replication"),
         (r#"from: (component: "kv", member: Number(3))"#, "numbered 0 to 2"),
     ];
     for (selector, expected) in cases {

@@ -1,9 +1,11 @@
 //! Runs the leaders that have been replaced until they are fenced, and the guards with which a leader fences itself.
 
+use gameday_algorithms::ids::TaskId;
 use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
 use super::SingleLeader;
+use crate::chaos::Side;
 use crate::component::database::CopyId;
 use crate::component::database::failover::fencing::{Guard, Guards, Support};
 use crate::component::database::log_replication::{Commit, State, Synchronous};
@@ -17,6 +19,14 @@ use crate::requests::attribution::Mechanism;
 const MAX_LAG: SimDuration = SimDuration::from_secs(10);
 /// Redis Cluster's `CLUSTER_MAX_REJOIN_DELAY`.
 const REJOIN_DELAY_MAX: SimDuration = SimDuration::from_secs(5);
+
+/// A write that waits at a former leader for synchronous followers.
+#[derive(Clone, Copy)]
+pub(super) struct Stranded {
+    pub(super) at: CopyId,
+    pub(super) task: TaskId,
+    key: u64,
+}
 
 pub(super) fn new_guards(settings: &Leader) -> Guards {
     let max_lag = settings.min_replicas_max_lag.unwrap_or(MAX_LAG);
@@ -48,19 +58,42 @@ impl SingleLeader {
         if synchronous != Synchronous::Nobody && matches!(commit, Commit::Received | Commit::Applied) {
             let since = *former.waits_since.get_or_insert(env.now);
             if patience.is_none_or(|patience| env.now < since + patience) {
-                self.stranded.push((id, user.task.word()));
+                self.stranded.push(Stranded { at: id, task: user.task, key: user.key });
                 env.note_mechanism(Mechanism::FormerPrimary);
                 return Write::Later;
             }
         }
 
+        self.acknowledge_in_vain(env, user.task, user.key);
+        Write::At(env.now)
+    }
+
+    fn acknowledge_in_vain(&mut self, env: &mut Env<'_, '_>, task: TaskId, key: u64) {
         // A client that has given up never gets the acknowledgement.
-        if env.is_awaited(user.task) {
+        if env.is_awaited(task) {
+            self.copies.lose_write(key);
             env.emit(LOST, 1);
-            env.report_task_effect(SideEffect::Lost, user.task.word(), None);
+            env.report_task_effect(SideEffect::Lost, task.word(), None);
             env.note_mechanism(Mechanism::TwoPrimaries);
         }
-        Write::At(env.now)
+    }
+
+    /// When a former leader stops waiting for synchronous followers, if it ever does.
+    pub(super) fn patience_ends(&self, id: CopyId) -> Option<Time> {
+        let former = self.former_leaders.iter().find(|former| former.copy == id)?;
+        Some(former.waits_since? + self.settings.patience?)
+    }
+
+    /// Acknowledges the writes whose former leader has run out of patience.
+    pub(super) fn release_stranded(&mut self, env: &mut Env<'_, '_>) {
+        for write in std::mem::take(&mut self.stranded) {
+            if self.patience_ends(write.at).is_some_and(|time| time <= env.now) {
+                self.acknowledge_in_vain(env, write.task, write.key);
+                self.ended.push((write.task.word(), Outcome::Ok));
+            } else {
+                self.stranded.push(write);
+            }
+        }
     }
 
     /// Keeps track of the contact with each former leader, and fences those that are due. Returns whether any was.
@@ -73,7 +106,11 @@ impl SingleLeader {
                 fenced.push((former.copy, false));
                 continue;
             };
-            if former.set_reachable(member.runs(env) && env.are_connected(leader, member.replica)) {
+            let is_reached = leader.is_some_and(|leader| {
+                let is_late = |timeout| env.added_round_trip(Side::Replica(leader), member.replica, self.rng) > timeout;
+                env.are_connected(Some(leader), member.replica) && !self.preset.ping_timeout.is_some_and(is_late)
+            });
+            if former.set_reachable(member.runs(env) && is_reached) {
                 self.pinged.push(former.copy);
             }
             if former.fenced_at(self.preset.fencing).is_some_and(|time| time <= env.now) {
@@ -101,8 +138,8 @@ impl SingleLeader {
             env.set_unfenced(member.replica, false);
         }
 
-        for (_, writer) in self.stranded.extract_if(.., |(at, _)| *at == id) {
-            self.ended.push((writer, Outcome::Error));
+        for write in self.stranded.extract_if(.., |stranded| stranded.at == id) {
+            self.ended.push((write.task.word(), Outcome::Error));
         }
     }
 
@@ -153,6 +190,9 @@ impl SingleLeader {
 
     fn support_of_followers(&self, env: &Env<'_, '_>, members: &Members, primary: CopyId) -> Support {
         let replica = members.get(primary).expect("the primary is a member").replica;
+        let max_lag = self.settings.min_replicas_max_lag.unwrap_or(MAX_LAG);
+        let is_late = |follower| env.added_round_trip(Side::Replica(replica), follower, self.rng) > max_lag;
+
         let mut present = 0;
         let mut silent = 0;
         for (id, member) in members.iter().filter(|(id, _)| *id != primary && self.copies.is_whole(env.now, *id)) {
@@ -160,7 +200,7 @@ impl SingleLeader {
             // A follower that exits, or turns to another leader, closes its connection. That takes a working network.
             if !env.are_connected(Some(replica), member.replica) {
                 silent += u16::from(!self.is_former_leader(id));
-            } else if follows && member.runs(env) {
+            } else if follows && member.runs(env) && !is_late(member.replica) {
                 present += 1;
             } else if follows && member.is_up {
                 silent += 1;

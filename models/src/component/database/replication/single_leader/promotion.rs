@@ -49,7 +49,8 @@ impl SingleLeader {
         if self.preset.watchers != Watchers::Followers {
             candidates.retain(|candidate| {
                 let replica = members.get(candidate.id).expect("a candidate is a member").replica;
-                let reached = voters.running.iter().filter(|watcher| env.are_connected(Some(**watcher), replica));
+                let reached =
+                    voters.running.iter().filter(|watcher| env.is_reached_from(self.side_of(env, **watcher), replica));
                 reached.count() > voters.all / 2
             });
         }
@@ -75,12 +76,26 @@ impl SingleLeader {
         };
     }
 
+    /// The follower that would take over in a switchover: the most up-to-date one that is connected to the leader, or
+    /// that runs while the leader does not. A lock passes only from a leader that runs.
+    pub(super) fn successor(&self, now: Time) -> Option<CopyId> {
+        let leader = self.copies.leader()?;
+        let connected = match self.copies.state(leader) {
+            State::Up => State::Up,
+            _ if self.settings.failover.elected_by().is_some() => return None,
+            State::Frozen => State::Cut,
+            _ => State::Up,
+        };
+
+        let is_ready =
+            |id: &CopyId| *id != leader && self.copies.state(*id) == connected && self.copies.is_whole(now, *id);
+        self.copies.ids().filter(is_ready).min_by_key(|id| self.copies.missing(now, *id))
+    }
+
     /// Hands the leadership to the most up-to-date follower, if there is one. Unless that `is_forced`, the leader first
     /// stops its writes and sends its whole log.
     pub(super) fn transfer_leadership(&mut self, env: &mut Env<'_, '_>, members: &Members, is_forced: bool) {
-        let is_ready = |id: &CopyId| self.copies.state(*id) == State::Up && self.copies.is_whole(env.now, *id);
-        let followers = self.copies.ids().filter(|id| self.copies.leader() != Some(*id)).filter(is_ready);
-        let Some(successor) = followers.min_by_key(|id| self.copies.missing(env.now, *id)) else { return };
+        let Some(successor) = self.successor(env.now) else { return };
         let leader = self.copies.leader().and_then(|id| members.get(id)).filter(|member| member.runs(env));
 
         if !is_forced && leader.is_some() {
@@ -153,11 +168,14 @@ impl SingleLeader {
     }
 
     /// Handles the end of the leader's lock. A leader that runs notices it and closes its connections. A paused one
-    /// does not.
+    /// does not, and nor does one that is never fenced.
     pub(super) fn lose_lock(&mut self, env: &mut Env<'_, '_>, members: &Members) {
-        self.serves_from = Time::MAX;
         self.start_race(env.now);
+        if self.preset.fencing == Fencing::Never && !self.has_stepped_down {
+            return;
+        }
 
+        self.serves_from = Time::MAX;
         let leader = self.copies.leader().and_then(|id| members.get(id));
         if let Some(replica) = leader.filter(|member| member.runs(env)).map(|member| member.replica) {
             self.has_stepped_down = true;

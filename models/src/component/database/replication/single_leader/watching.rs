@@ -4,6 +4,7 @@ use gameday_algorithms::ids::ReplicaId;
 use sim_core::{SimDuration, Time};
 
 use super::SingleLeader;
+use crate::chaos::Side;
 use crate::component::Env;
 use crate::component::database::failover::preset::Watchers;
 use crate::component::database::members::{Member, Members};
@@ -22,6 +23,15 @@ impl SingleLeader {
         members.get(self.copies.leader()?)
     }
 
+    /// Where the messages of the watcher at, or near, a replica come from.
+    pub(super) fn side_of(&self, env: &Env<'_, '_>, watcher: ReplicaId) -> Side {
+        if self.preset.watchers == Watchers::Separate {
+            Side::Watcher(env.place(watcher))
+        } else {
+            Side::Replica(watcher)
+        }
+    }
+
     pub(super) fn voters(&self, env: &Env<'_, '_>, members: &Members) -> Voters {
         let all = members.iter().map(|(_, member)| member);
         match self.preset.watchers {
@@ -35,6 +45,11 @@ impl SingleLeader {
                 // Sentinels do not forget one that is gone.
                 Voters { running: running.collect(), all: members.len() }
             }
+            Watchers::Separate => {
+                let followers = members.iter().filter(|(id, _)| self.copies.leader() != Some(*id));
+                let running: Vec<ReplicaId> = followers.map(|(_, member)| member.replica).collect();
+                Voters { all: running.len(), running }
+            }
             Watchers::OtherLeaders => {
                 let Some((_, member)) = members.iter().next() else { return Voters { running: Vec::new(), all: 0 } };
                 let (running, all) = env.other_leaders(member.replica);
@@ -46,7 +61,8 @@ impl SingleLeader {
     /// Since when a watcher has had no answer from the leader. A silence that has just begun counts from now.
     pub(super) fn silent_since(&self, env: &Env<'_, '_>, members: &Members, watcher: ReplicaId) -> Option<Time> {
         let leader = self.leading_member(members).filter(|member| member.runs(env));
-        if leader.is_none_or(|member| member.replica != watcher && !env.are_connected(Some(watcher), member.replica)) {
+        let side = self.side_of(env, watcher);
+        if leader.is_none_or(|member| member.replica != watcher && !env.is_reached_from(side, member.replica)) {
             return Some(env.now);
         }
         self.pings.as_ref()?.silent_since(env.now, watcher)
@@ -104,13 +120,13 @@ impl SingleLeader {
         }
         for watcher in self.voters(env, members).running {
             // A partition silences the leader by itself, and watchers reconnect when it ends.
-            if env.are_connected(Some(watcher), member.replica)
+            let side = self.side_of(env, watcher);
+            if watcher != member.replica
+                && env.is_reached_from(side, member.replica)
                 && let Some(pings) = &mut self.pings
             {
-                let rng = self.rng.branch(env.now.as_nanos()).branch(env.identity(watcher));
-                let [there, back] =
-                    env.added_delays(env.message_delays(), (watcher, member.replica), SimDuration::MAX, rng);
-                pings.delay(env.now, watcher, (there + back).min(RECONNECT));
+                let delay = env.added_round_trip(side, member.replica, self.rng.branch(env.identity(watcher)));
+                pings.delay(env.now, watcher, delay.min(RECONNECT));
             }
         }
     }

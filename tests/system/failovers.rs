@@ -1,0 +1,34 @@
+//! Tests what the command line and the report say about the failover of a database.
+
+use crate::support::{Scratch, assert_has};
+
+#[test]
+fn a_run_says_that_it_relied_on_the_fencing_of_after() {
+    let scratch = Scratch::new("failover-note", "README", "");
+    let after = r#"run two-primaries --no-report --reps 1 --set components.data.replication.failover=After("5s")"#;
+    let note = "was assumed to be fenced";
+
+    assert_has(&scratch.expect(0, after), &[note]);
+    assert!(!scratch.expect(0, &format!("{after} --set components.data.replication.fencing=Immediate")).contains(note));
+    let only_crash = r#"--set faults=[(what:Crash,target:(service:"db",pod:0),when:At("1min"),lasts:"1min")]"#;
+    assert!(!scratch.expect(0, &format!("{after} {only_crash}")).contains(note));
+}
+
+#[test]
+fn the_map_and_the_timeline_show_two_primaries_and_lost_writes() {
+    let scratch = Scratch::new("failover-report", "README", "");
+    scratch.expect(0, "run two-primaries --reps 1 --export chaos-mesh --out out");
+
+    assert_has(&scratch.read("out/report.html"), &[r#""text":"two primaries""#, r#""text":"lost writes""#]);
+    assert_has(&scratch.read("out/journal.csv"), &["two primaries,data", "writes lost,data"]);
+    let export = scratch.read("out/chaos-mesh.yaml");
+    assert!(export.contains("it selects pods by their role") && !export.contains("kind:"), "{export}");
+}
+
+#[test]
+fn a_crash_that_lasts_is_exported_with_its_duration() {
+    let scratch = Scratch::new("failover-export", "README", "");
+    let target = r#"--set faults[1].target=(service:"db",pod:2)"#;
+    scratch.expect(0, &format!("run two-primaries --reps 1 --no-report --export chaos-mesh --out out {target}"));
+    assert_has(&scratch.read("out/chaos-mesh.yaml"), &[r#"action: "pod-failure""#, r#"duration: "60s""#]);
+}
