@@ -1,5 +1,6 @@
 //! Tests that the first screen of a comparison gives the choice, its reason, and how the strategies behave.
 
+use crate::support::assert_has;
 use crate::support::scratch::Scratch;
 
 /// A replica serves 2 req/s, so the load of 12 req/s needs six.
@@ -18,14 +19,6 @@ const WEB: &str = r#"Scenario(
         "early": (services: { "web": (autoscaler: Scheduled(min: 2, max: 10, steps: [("0s", 10)])) }),
     },
 )"#;
-
-#[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
-    let text = Vec::from_iter(text.split_whitespace()).join(" ");
-    for part in parts {
-        assert!(text.contains(part), "no `{part}` in: {text}");
-    }
-}
 
 #[test]
 fn a_sweep_says_what_to_choose_what_it_gains_and_what_it_costs() {
@@ -87,6 +80,7 @@ fn each_built_in_study_runs_by_name_and_as_a_copy() {
         ("load-balancers", "PeakEwma", "replica-load-web"),
         ("retry-policies", "policy=retry budget", "policies-server"),
         ("rollouts", "Canary", "rollout-shop"),
+        ("failovers", "Patroni, synchronous", "differences-data-lost"),
     ] {
         if study == "raft-settings" || !crate::support::skip_long("commands") {
             assert_has(&scratch.expect(0, &format!("sweep {study}")), &[&format!("Choose {choice}"), "Verdict: pass"]);

@@ -1,6 +1,7 @@
 //! Tests what the command line and the report say about the failover of a database.
 
-use crate::support::{Scratch, assert_has};
+use crate::support::assert_has;
+use crate::support::scratch::Scratch;
 
 #[test]
 fn a_run_says_that_it_relied_on_the_fencing_of_after() {

@@ -158,3 +158,21 @@ fn a_stored_run_of_a_newer_release_only_costs_time() {
     }
     scratch.expect(0, "test --cap 4");
 }
+
+#[test]
+fn a_snapshot_catches_lost_journeys_that_the_requests_hide() {
+    let shop = r#"Scenario(
+        name: "Journeys", duration: "1min",
+        services: { "payment": (workers: None, error_rate: "10%", endpoints: { "pay": [Sleep("10ms")] }) },
+        workloads: { "users": (rate: "20/s", visit: (value: 80.0, steps: {
+            "pay": (to: "payment/pay", on_error: Repeat(after: "1s", attempts: 3)),
+        })) },
+        expect: [(metric: "error_rate", below: "30%")],
+    )"#;
+    let scratch = Scratch::new("snapshot-journeys", "shop.ron", shop);
+    scratch.expect(0, "test --update --cap 16");
+
+    scratch.write("shop.ron", &shop.replace("attempts: 3", "attempts: 1"));
+    let output = scratch.expect(4, "test --cap 16");
+    assert!(output.contains("users.journeys.lost_share") && output.contains("users.value.lost"), "{output}");
+}

@@ -1,5 +1,6 @@
 //! The first sections of a run summary: the verdict, incidents, other findings, requests and latency.
 
+use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, paragraph, wrapped};
@@ -65,6 +66,9 @@ pub(super) fn causes(results: &Results, most: usize, facts: Facts, width: usize,
     }
 
     let incidents = incident::incidents(results);
+    // Lost writes cannot be undone, so a larger incident must not hide them.
+    let loss = results.troubles.iter().position(|incident| incident.harm() == Harm::LostWrites);
+    let most = most.max(loss.map_or(0, |index| index + 1));
     let listed = incidents.len().min(most);
     for Incident { period, impact, context, causes, alerts } in incidents.into_iter().take(most) {
         let mut rows: Vec<Explained> = [("Impact", impact)].into_iter().chain(context).map(Explained::bare).collect();

@@ -346,7 +346,8 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
         tables.push(chaos::actions(layout, replication));
     }
     let is_eventful = [scenario.faults.len(), scenario.actions.len(), scenario.steady_state.len()] != [0; 3];
-    if is_eventful {
+    let has_failover = replication.measure.cluster.elected.0.iter().any(|(time, _)| *time > Time::ZERO);
+    if is_eventful || has_failover {
         tables.push(chaos::journal(layout, &replication.measure));
     }
     tables

@@ -453,3 +453,29 @@ fn a_follower_copies_everything_only_after_a_crash() {
     assert!(failed_after("DeletePods") < 200.0);
     near(failed_after("Crash"), 2_500.0, 0.1);
 }
+
+#[test]
+fn a_patroni_leader_that_is_cut_off_publishes_no_position_that_could_prevent_its_failover() {
+    let cut = r#"faults=[(what: Partition, from: (service: "redis", member: Leader), target: (component: "etcd"),
+        when: At("30s"), lasts: "40s"), (what: Partition, from: (service: "redis", member: Leader),
+        target: (service: "redis"), when: At("30s"), lasts: "40s")]"#;
+    for seed in 1..=8 {
+        let results = redis(&[&PATRONI[..], &[cut, &format!("seed={seed}")]].concat());
+        assert!((1_000.0..=2_000.0).contains(&of_data(&results, "lost")), "{seed}");
+    }
+}
+
+#[test]
+fn the_root_cause_says_what_became_of_the_failover() {
+    let root = |settings: &[&str]| {
+        let results = redis(&[settings, &[r#"workloads.app.policies=[Timeout("1s")]"#]].concat());
+        format!("{:?}", results.troubles[0].why.chain.last().unwrap())
+    };
+    let loss = r#"faults=[(what: LoseNodes, target: (service: "redis", member: Leader), when: At("30s"))]"#;
+    let two = "services.redis.replicas=2";
+
+    assert!(root(&[loss]).contains("the failover came at 0:00:3"), "{}", root(&[loss]));
+    assert!(root(&[loss, two]).contains("no majority is left"), "{}", root(&[loss, two]));
+    let waiting = root(&[&loss.replace("Leader", "Follower"), two, "components.data.replication.synchronous=Any(1)"]);
+    assert!(waiting.contains("wait for `synchronous` followers"), "{waiting}");
+}

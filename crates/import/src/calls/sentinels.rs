@@ -16,7 +16,7 @@ pub(super) fn attach(system: &mut System, known: &[Known]) {
                 store.topology = host.with(Topology::Failover);
                 store.failover.sentinel.get_or_insert(sentinel);
             }
-            None => system.note(&name, "no failover is imported, because it monitors no Redis with several replicas"),
+            None => system.note(&name, "no failover is imported, because the master and its replicas are not one workload; describe them as one service"),
         }
     }
 }

@@ -442,6 +442,12 @@ impl ShardReplicas {
         self.following.synchronous.count(self.ids().count())
     }
 
+    /// Whether fewer followers are connected and in sync than a write waits for.
+    pub(super) fn lacks_followers(&self, now: Time) -> bool {
+        let follows = |id: &CopyId| self.leader != Some(*id) && self.state(*id) == State::Up && self.is_whole(now, *id);
+        self.ids().filter(follows).count() < self.needed()
+    }
+
     /// Whether enough followers have caught up for synchronous replication. A follower has caught up if it is at most
     /// one write behind.
     fn has_caught_up(&self, now: Time) -> bool {

@@ -35,6 +35,10 @@ pub enum Mechanism {
     LossyFailover(ComponentId),
     /// A primary of this database refuses a write, because it hears too few of the others.
     IsolatedPrimary(ComponentId),
+    /// This database has lost a leader, and too many of the watchers that must agree on a failover.
+    NoMajority(ComponentId),
+    /// A write to this database waits for more synchronous followers than are connected.
+    NoSynchronousFollower(ComponentId),
     /// The leader of this database runs, but its watchers get no reply in time.
     UnansweredPings(ComponentId),
     /// The leader of this database has restarted without some of its writes, and leads on.

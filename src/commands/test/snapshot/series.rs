@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_analysis::assessment::IncidentRecord;
 use gameday_analysis::cell::Cell;
 use gameday_analysis::record::RunRecord;
-use sim_core::metric;
+use sim_core::metric::{self, journey};
 use sim_core::metric_value::MetricValue;
 
 use super::make_unique;
@@ -31,6 +31,8 @@ const OF_WORKLOADS: Names = &[
     (BAD_REQUESTS, "%"),
     (metric::ERROR_RATE, "%"),
     (metric::DEGRADED_SHARE, "%"),
+    (journey::LOST_SHARE, "%"),
+    (journey::VALUE_LOST, ""),
     (metric::LATENCY_P50, "ms"),
     (metric::LATENCY_P99, "ms"),
 ];
@@ -54,7 +56,8 @@ const OF_COMPONENTS: Names = &[
     ("peers", "servers"),
 ];
 /// The metrics that measure harm.
-const OF_HARM: [&str; 3] = [BAD_REQUESTS, metric::ERROR_RATE, metric::DEGRADED_SHARE];
+const OF_HARM: [&str; 5] =
+    [BAD_REQUESTS, metric::ERROR_RATE, metric::DEGRADED_SHARE, journey::LOST_SHARE, journey::VALUE_LOST];
 
 /// One quantity, over the replications of a test.
 pub(super) struct Series {

@@ -13,6 +13,7 @@ use models::rollout::Rollout;
 use models::self_healing::{self, Affected, Incident};
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::Time;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::{Cause, Evidence};
 
@@ -106,10 +107,25 @@ impl Analysis<'_> {
     pub(super) fn explain_no_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let is_new = self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)));
         // Without a standby no failover is possible, so explain why the only replica is gone.
-        if is_new && !self.explain_lease_store(chain, id) && !self.has_standby(id) {
+        let is_explained = is_new && (self.explain_lease_store(chain, id) || self.explain_no_majority(chain, id));
+        if is_new && !is_explained && !self.has_standby(id) {
             _ = self.explain_terminations(chain, id) || self.explain_rollout(chain, id);
         }
         is_new
+    }
+
+    /// If the silent replica of a service was a database's primary, says what became of the failover.
+    pub(super) fn explain_silent_primary(&self, chain: &mut Chain, id: ServiceId) {
+        if self.explain_no_majority(chain, id) {
+            return;
+        }
+
+        let period = self.time(self.during.start)..=self.time(self.during.end);
+        let mut elections = self.measure.cluster.elected.0.iter();
+        let election = elections.find(|(time, pod)| self.is_pod_of(*pod, id) && period.contains(&time.as_secs_f64()));
+        if let Some((time, _)) = election {
+            chain.root().evidence.push(Evidence::Seen(format!("the failover came at {}", clock(*time))));
+        }
     }
 
     /// Whether a database has more replicas than shards.
@@ -149,10 +165,7 @@ impl Analysis<'_> {
         let mut elections = self.measure.cluster.elected.0.iter();
         let failover = elections.find(|(time, pod)| self.is_pod_of(*pod, id) && time.as_secs_f64() > self.time(first));
         let end = match failover {
-            Some((time, _)) => {
-                let seconds = time.as_secs_f64().round() as u64;
-                format!("until the failover at {}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
-            }
+            Some((time, _)) => format!("until the failover at {}", clock(*time)),
             None if !self.has_standby(id) => "and no standby".to_owned(),
             None => "and no other replica takes over".to_owned(),
         };
@@ -368,4 +381,10 @@ impl Analysis<'_> {
             self.incidents(id, steps).into_iter().take(TERMINATION_REASONS_MAX).map(describe).collect();
         (!reasons.is_empty()).then(|| Evidence::Seen(reasons.join(", ")))
     }
+}
+
+/// A time as "0:01:07".
+fn clock(time: Time) -> String {
+    let seconds = time.as_secs_f64().round() as u64;
+    format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }

@@ -162,6 +162,7 @@ impl<'a> Analysis<'a> {
             (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}
             (kind, Part::Service(id)) if is_overload(kind) => self.explain_overload(chain, id),
             (Kind::NoBackend | Kind::Refused | Kind::Reset, Part::Service(id)) => _ = self.explain_missing(chain, id),
+            (Kind::LostNode | Kind::Paused, Part::Service(id)) => self.explain_silent_primary(chain, id),
             (Kind::NoConnection, Part::Service(id)) if self.explain_multiplied_pools(chain, id) => {}
             (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
                 let sites = last.site.filter(|_| last.kind == Kind::Throttled);

@@ -25,6 +25,9 @@ use crate::metrics::mean;
 /// The network is blamed if the number of requests in transit to a lock exceeds this multiple of the usual number.
 const IN_TRANSIT_FACTOR: f64 = 2.0;
 
+/// A state that lasts for this fraction of an incident explains it.
+const MOSTLY: f64 = 0.5;
+
 impl Analysis<'_> {
     pub(super) fn properties_of(&self, id: ComponentId) -> ComponentProperties {
         self.layout.scenario.components[usize::from(id.0)].properties()
@@ -33,7 +36,7 @@ impl Analysis<'_> {
     /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
         let is_wait = kind == Kind::Wait;
-        if is_wait && self.explain_lock_queue(chain, id)
+        if is_wait && (self.explain_lock_queue(chain, id) || self.explain_missing_followers(chain, id))
             || !is_wait && (self.explain_refusals(chain, id) || self.explain_former_primary(chain, id))
         {
             return;
@@ -155,7 +158,8 @@ impl Analysis<'_> {
     /// If a pool cannot open connections to the service `to`, extends `chain` with the reason.
     fn explain_connecting(&self, chain: &mut Chain, id: ComponentId, to: ServiceId) -> bool {
         let server = Part::Service(to);
-        if self.explain_no_primary(chain, to) {
+        // Connections that hang on a lost primary can block a pool for long after the failover.
+        if self.replicas(to, |states| states.leaderless) >= MOSTLY && self.explain_no_primary(chain, to) {
             return true;
         }
         let running = self.gauge(to, Gauge::Running, &self.during);

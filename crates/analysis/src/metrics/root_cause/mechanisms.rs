@@ -40,6 +40,28 @@ impl Analysis<'_> {
         chain.push(self.finding(kind, at, claim, vec![Evidence::Seen(fact.to_owned())]), at)
     }
 
+    /// Extends `chain` if the writes of a database wait for followers that are not there.
+    pub(super) fn explain_missing_followers(&self, chain: &mut Chain, id: ComponentId) -> bool {
+        let at = Part::Component(id);
+        let claim =
+            format!("writes to {} wait for `synchronous` followers, and too few are there", name(self.layout, at));
+        self.was_at_work(Mechanism::NoSynchronousFollower(id))
+            && chain.push(self.finding("no synchronous follower", at, claim, Vec::new()), at)
+    }
+
+    /// Extends `chain` if the database on a service cannot fail over for lack of votes.
+    pub(super) fn explain_no_majority(&self, chain: &mut Chain, host: ServiceId) -> bool {
+        let database = self.mechanism(|mechanism| match mechanism {
+            Mechanism::NoMajority(id) if self.users_of(id).contains(&host) => Some(Part::Component(id)),
+            _ => None,
+        });
+        let Some(at) = database else { return false };
+
+        let claim = format!("{} cannot fail over, because no majority is left to agree on it", name(self.layout, at));
+        let voters = Evidence::Seen("the Sentinels vote, or the masters of a Redis Cluster".to_owned());
+        chain.push(self.finding("no majority", at, claim, vec![voters]), at)
+    }
+
     /// Extends `chain` if the queries of a database wait behind a migration.
     pub(super) fn explain_lock_queue(&self, chain: &mut Chain, id: ComponentId) -> bool {
         let holder = self.mechanism(|own| match own {

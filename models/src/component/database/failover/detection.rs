@@ -61,6 +61,10 @@ impl Pings {
         self.in_transit.clear();
     }
 
+    pub(crate) fn waits_at_server(&self) -> bool {
+        self.at_server.is_some()
+    }
+
     /// Whether any ping is unanswered.
     pub(crate) fn are_pending(&self) -> bool {
         self.at_server.is_some() || !self.in_transit.is_empty()

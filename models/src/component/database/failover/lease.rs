@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
+use sim_core::{Bytes, RequestRng, SimDuration, Time};
 
 use super::clients::Clients;
 use super::fencing::Fencing;
@@ -80,9 +80,9 @@ pub(crate) struct LeaderRace {
 }
 
 impl LeaderRace {
-    /// Starts a race when the leader's term ends. A leader that shuts down gracefully publishes its final position.
-    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, is_graceful: bool, rng: &mut RequestRng) -> LeaderRace {
-        let age = if is_graceful { SimDuration::ZERO } else { PUBLISH_EVERY.scale(rng.unit()) };
+    /// Starts a race when the leader's term ends, `rounds` of its loop after it last published its position.
+    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, rounds: f64) -> LeaderRace {
+        let age = PUBLISH_EVERY.scale(rounds);
         LeaderRace {
             maximum_lag: maximum_lag.unwrap_or(MAXIMUM_LAG),
             published_at: Time::from_nanos(now.as_nanos().saturating_sub(age.as_nanos())),

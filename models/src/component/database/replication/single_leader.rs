@@ -520,7 +520,14 @@ impl Replicate for SingleLeader {
             }
         }
         self.written_at = env.now;
-        if self.copies.write(env.now, user.key, user.task.word()) { Write::At(env.now) } else { Write::Later }
+        if self.copies.write(env.now, user.key, user.task.word()) {
+            return Write::At(env.now);
+        }
+
+        if self.copies.lacks_followers(env.now) {
+            env.note_mechanism(Mechanism::NoSynchronousFollower);
+        }
+        Write::Later
     }
 
     fn decide(&mut self, key: u64, is_committed: Option<bool>) {

@@ -59,7 +59,7 @@ impl SingleLeader {
             let since = *former.waits_since.get_or_insert(env.now);
             if patience.is_none_or(|patience| env.now < since + patience) {
                 self.stranded.push(Stranded { at: id, task: user.task, key: user.key });
-                env.note_mechanism(Mechanism::FormerPrimary);
+                env.note_mechanism(Mechanism::NoSynchronousFollower);
                 return Write::Later;
             }
         }

@@ -1,11 +1,12 @@
 //! Chooses a successor for the leader, and promotes it.
 
 use gameday_algorithms::outcome::Outcome;
-use sim_core::{Bytes, Time};
+use sim_core::{Bytes, Draw, Time};
 
 use super::{SingleLeader, former_leaders};
 use crate::component::Env;
 use crate::component::database::CopyId;
+use crate::component::database::failover::detection::Pings;
 use crate::component::database::failover::fencing::{Fencing, FormerLeader};
 use crate::component::database::failover::preset::Watchers;
 use crate::component::database::failover::{Candidate, LeaderRace, Verdict, View};
@@ -41,6 +42,9 @@ impl SingleLeader {
         let Some(lost_since) = self.lost_since else { return };
         let mut candidates = self.candidates(env, members);
         let mut voters = self.voters(env, members);
+        if self.preset.watchers != Watchers::Followers && voters.all > 1 && voters.running.len() <= voters.all / 2 {
+            env.note_mechanism(Mechanism::NoMajority);
+        }
         if !self.failover.goes_ahead(env.now) {
             voters.running.retain(|watcher| self.silent_since(env, members, *watcher).is_some());
         }
@@ -106,7 +110,7 @@ impl SingleLeader {
             // The leader releases its lock, and the followers race for it.
             if let Some(leader) = leader {
                 let maximum_lag = self.settings.maximum_lag_on_failover;
-                self.race = Some(LeaderRace::new(env.now, maximum_lag, true, &mut self.rng));
+                self.race = Some(LeaderRace::new(env.now, maximum_lag, 0.0));
                 env.step_down(leader.replica);
             }
             return;
@@ -139,7 +143,10 @@ impl SingleLeader {
         if let Some((id, member)) = predecessor.and_then(|id| Some((id, members.get(id)?))) {
             let is_unaware = self.copies.state(id) != State::Down && !self.has_stepped_down;
             if is_unaware && self.preset.fencing != Fencing::Immediate {
-                self.former_leaders.push(FormerLeader::new(now, id, guards, has_diverged));
+                let mut former = FormerLeader::new(now, id, guards, has_diverged);
+                // The ping that it has yet to answer is the first message.
+                former.set_reachable(self.pings.as_ref().is_some_and(Pings::waits_at_server));
+                self.former_leaders.push(former);
                 env.set_unfenced(member.replica, true);
             } else if is_unaware {
                 self.rejoin_as_follower(env, members, id, has_diverged);
@@ -186,7 +193,19 @@ impl SingleLeader {
     /// Starts the race for the leader lock, unless it is under way.
     fn start_race(&mut self, now: Time) -> &mut LeaderRace {
         let maximum_lag = self.settings.maximum_lag_on_failover;
-        self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.rng))
+        let state = self.copies.leader().map_or(State::Down, |id| self.copies.state(id));
+
+        self.race.get_or_insert_with(|| {
+            // The leader publishes its position when it renews its lock, and at a graceful stop. One that runs steps
+            // down after two failed renewals, and the lock of a paused one expires after three.
+            let rounds = match state {
+                _ if self.is_ending => 0.0,
+                State::Down => self.rng.unit(),
+                State::Frozen => 3.0,
+                State::Up | State::Cut => 2.0,
+            };
+            LeaderRace::new(now, maximum_lag, rounds)
+        })
     }
 
     /// Whether a replica takes the free leader lock.
