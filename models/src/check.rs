@@ -112,12 +112,14 @@ impl World {
         assert!(replica.held() <= replica.held_max, "{id:?} exceeds its memory limit");
         let served = replica.busy > 0 || replica.is_paused();
         assert!(served || replica.wait_queue.is_empty(), "{id:?} is idle but has queued requests");
-        if let Some(cores) = replica.cores().filter(|_| !was_resized) {
+        // A database's replica applies writes in a thread beside its workers.
+        let hosts_data = self.servers[replica.service].data.is_some();
+        let cores = if hosts_data { self.servers[replica.service].shared_cores() } else { replica.cores() };
+        if let Some(cores) = cores.filter(|_| !was_resized) {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} uses more cores than it has");
         }
         // Check this only for listening replicas: a process that is starting uses cores without serving requests.
-        // So does one that applies the writes of its leader.
-        if replica.reachability == Reachability::Listening && self.servers[replica.service].data.is_none() {
+        if replica.reachability == Reachability::Listening && !hosts_data {
             assert!(
                 replica.working.value() <= u64::from(replica.busy),
                 "{id:?} uses more cores than it has requests in service"

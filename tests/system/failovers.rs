@@ -33,3 +33,31 @@ fn a_crash_that_lasts_is_exported_with_its_duration() {
     scratch.expect(0, &format!("run two-primaries --reps 1 --no-report --export chaos-mesh --out out {target}"));
     assert_has(&scratch.read("out/chaos-mesh.yaml"), &[r#"action: "pod-failure""#, r#"duration: "60s""#]);
 }
+
+#[test]
+fn what_the_model_of_a_failover_leaves_out_is_inconclusive() {
+    let scenario = r#"Scenario(
+        name: "Gaps", duration: "1min", regions: { "eu": (zones: 3) },
+        components: {
+            "data": Database(replication: Leader(failover: Sentinel(down_after: "1s", separate: true))),
+            "pool": Pool(to: "db"),
+        },
+        services: {
+            "app": (workers: None, endpoints: { "get": [Use(of: "pool", steps: [Call(to: "db/get")])] }),
+            "db": (replicas: 3, workers: None, endpoints: { "get": [Use(of: "data", to: "fresh_read")] }),
+        },
+        workloads: { "users": (to: "app/get", rate: "20/s", policies: [Timeout("1s")]) },
+        faults: [(what: Latency(delay: "1ms"), target: (zone: 1), when: At("20s"), lasts: "10s")],
+        expect: [(metric: "error_rate", below: "5%")],
+    )"#;
+    let scratch = Scratch::new("failover-gaps", "gaps.ron", scenario);
+    let run = "run gaps.ron --no-report --reps 2";
+
+    assert_has(&scratch.expect(0, run), &["PASSED"]);
+    for (change, gap) in [
+        ("components.data.replication.reads=Any", "pool connects only to the leader"),
+        ("regions.eu.zones=2", "the Sentinels of data never fail"),
+    ] {
+        assert_has(&scratch.expect(0, &format!("{run} --set {change}")), &["INCONCLUSIVE", gap]);
+    }
+}

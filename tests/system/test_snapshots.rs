@@ -164,7 +164,7 @@ fn a_snapshot_catches_lost_journeys_that_the_requests_hide() {
     let shop = r#"Scenario(
         name: "Journeys", duration: "1min",
         services: { "payment": (workers: None, error_rate: "10%", endpoints: { "pay": [Sleep("10ms")] }) },
-        workloads: { "users": (rate: "20/s", visit: (value: 80.0, steps: {
+        workloads: { "users": (rate: "20/s", visit: (think: "1s", value: 80.0, steps: {
             "pay": (to: "payment/pay", on_error: Repeat(after: "1s", attempts: 3)),
         })) },
         expect: [(metric: "error_rate", below: "30%")],

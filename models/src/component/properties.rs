@@ -183,6 +183,8 @@ pub struct Primary {
     pub assumes_fencing: bool,
     /// Whether its clients follow a failover at once.
     pub notifies_clients: bool,
+    /// Whether its watchers run on machines that are assumed never to fail.
+    pub has_separate_watchers: bool,
     /// The CPU time that a follower takes to apply one write.
     pub apply: SimDuration,
 }

@@ -4,7 +4,7 @@ use super::{BOLD, DIM, Pen, WIDTH_MIN, color_of, indented, joined};
 use crate::availability::{Availability, downtime, share};
 
 /// The column at which the values of facts start.
-const INDENT: usize = 17;
+const INDENT: usize = 19;
 const SUBJECTS_MAX: usize = 6;
 const CAUSES_MAX: usize = 5;
 

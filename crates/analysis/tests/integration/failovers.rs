@@ -60,7 +60,7 @@ fn a_client_that_stays_with_a_paused_primary_loses_ten_seconds_of_writes() {
     near(of_data(&results, "two_primaries.mean"), 13_400.0, 0.06);
     assert!(causes_of_loss(&results).starts_with("the former primary of data acknowledged writes"));
 
-    let journal = results.entries("journal", ["what", "subject"]);
+    let journal = results.entries("journal", ["what", "of"]);
     assert!(journal.contains(&["two primaries", "data"]), "{journal:?}");
 }
 
@@ -333,7 +333,8 @@ fn a_fresh_read_misses_a_write_that_was_lost() {
     let get = r#"services.redis.endpoints.get=[Use(of: "data", to: "fresh_read")]"#;
     let journeys = r#"workloads.app=(rate: "20/s", visit: (think: "45s", steps: {
         "create": (to: "redis/set"), "poll": (to: "redis/get") }))"#;
-    let results = redis(&[get, journeys, "duration=3min", &CUT.replace("40s", "20s")]);
+    let results =
+        redis(&[get, journeys, "duration=3min", "components.data.records=1000000", &CUT.replace("40s", "20s")]);
     near(of_data(&results, "lost"), 600.0, 0.15);
     near(value(&results, "workload", "app", "journeys.lost"), of_data(&results, "lost"), 0.05);
 }
@@ -394,7 +395,8 @@ fn a_leader_that_restarts_during_a_failover_without_a_candidate_leads_on() {
                 (what: Crash, target: (component: "data", member: Leader), when: At("30s"), lasts: "{seconds}"),
             ]"#
         );
-        assert!(failed(&redis(&[&crashes])) < 800.0, "{seconds}");
+        // The attempt lasts 1.1 s.
+        assert!(failed(&redis(&[&crashes])) <= 100.0 * (7.0 + 1.1), "{seconds}");
     }
 }
 
@@ -478,4 +480,22 @@ fn the_root_cause_says_what_became_of_the_failover() {
     assert!(root(&[loss, two]).contains("no majority is left"), "{}", root(&[loss, two]));
     let waiting = root(&[&loss.replace("Leader", "Follower"), two, "components.data.replication.synchronous=Any(1)"]);
     assert!(waiting.contains("wait for `synchronous` followers"), "{waiting}");
+}
+
+#[test]
+fn a_healthy_or_saturated_master_keeps_its_role() {
+    for replicas in ["services.redis.replicas=3", "services.redis.replicas=6"] {
+        let settings = [&CLUSTER[..], &[replicas, "workloads.app.keys=Uniform(keys: 100)"]].concat();
+        assert_eq!(failed(&redis(&settings)), 0.0, "{replicas}");
+    }
+
+    let saturated = redis(&[r#"services.redis.endpoints.set[0]=Work("20ms")"#]);
+    assert!(failed(&saturated) > 0.0 && of_data(&saturated, "failovers") == 0.0);
+}
+
+#[test]
+fn nobody_takes_the_lock_through_a_store_that_is_too_slow() {
+    let delay = r#"faults=[(what: Latency(delay: "12s"), from: (service: "redis"), target: (component: "etcd"),
+        when: At("30s"), lasts: "60s")]"#;
+    assert!(failed(&redis(&[&PATRONI[..], &[delay]].concat())) > 100.0 * 40.0);
 }

@@ -1,5 +1,7 @@
 //! Detects the limitations of the models that can turn a failure into a pass in this scenario.
 
+use models::chaos::{Hits, Settings};
+
 use super::gaps::KnownGap;
 use crate::schema::{Exposure, Fault, Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
@@ -10,9 +12,11 @@ pub(super) fn gaps(scenario: &Scenario) -> Vec<KnownGap> {
         gaps.extend(idle_connections(scenario, index, fault));
         gaps.extend(connections_to_lost_primary(scenario, index, fault));
         gaps.extend(slow_metric_source(scenario, index, fault));
+        gaps.extend(watchers_in_lost_zone(scenario, index, fault));
     }
     gaps.extend(super::late_heartbeats::gaps(scenario));
     gaps.extend(locking_migrations(scenario));
+    gaps.extend(pooled_fresh_reads(scenario));
     gaps
 }
 
@@ -53,6 +57,45 @@ fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault)
         false => "test those connections with `balancing: L4`, on one shard with `reads: Leader`",
     };
     is_exposed.then(|| gap(format!("faults[{index}].what"), message, help, name, Exposure::Fault))
+}
+
+/// Separate Sentinels never fail, but real ones keep a majority after the loss of any zone only in three zones or more.
+fn watchers_in_lost_zone(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
+    let zones: u16 = scenario.regions.values().map(|region| region.zones).sum();
+    let hits_zone = matches!(fault.what.hits(), Hits::Zones | Hits::Regions)
+        || fault.target.zone.is_some() && fault.target.service.is_none();
+    let mut components = scenario.components.iter().filter(|_| hits_zone && zones == 2);
+    let (name, _) = components
+        .find(|(_, component)| component.properties().primary().is_some_and(|primary| primary.has_separate_watchers))?;
+
+    let message = format!("the Sentinels of {name} never fail, but one of two zones has the majority of real ones");
+    let problem = Problem::new(Code::Unmeasured, format!("faults[{index}].target"), message);
+    Some(KnownGap::new(problem.help("use three zones, or remove `separate`"), None, &[]))
+}
+
+/// A pool connects only to the leader, so its reads miss no write, although the followers are meant to serve them.
+fn pooled_fresh_reads(scenario: &Scenario) -> Vec<KnownGap> {
+    let mut gaps = Vec::new();
+    for (pool, component) in &scenario.components {
+        let Some(server) = component.connects_to().and_then(|name| scenario.services.get(name)) else { continue };
+        let mut kept = scenario.kept_by(server).into_iter().map(|index| scenario.components[index].properties());
+        let reads_followers =
+            kept.any(|properties| properties.primary().is_some_and(|primary| !primary.serves_all_reads));
+
+        let mut has_fresh_read = false;
+        for steps in server.endpoints.values() {
+            walk("", steps, &mut |_, step| {
+                has_fresh_read |= matches!(step, Step::Use(usage) if usage.to.as_deref() == Some("fresh_read"));
+            });
+        }
+        if reads_followers && has_fresh_read {
+            let message =
+                format!("{pool} connects only to the leader, so a `fresh_read` through it never meets any lag");
+            let problem = Problem::new(Code::Unmeasured, format!("components.{}", key(pool)), message);
+            gaps.push(KnownGap::new(problem.help("remove the pool, or set `reads: Leader`"), None, &[]));
+        }
+    }
+    gaps
 }
 
 /// The source of a metric needs no time for a query, so only the network can make one time out.

@@ -2,6 +2,7 @@
 
 use super::failover::clients::Clients;
 use super::failover::kinds::Failover;
+use super::failover::preset::Watchers;
 use super::replication::kinds::Replication;
 use super::replication::leader::{Leader, Reads};
 use super::settings::Database;
@@ -29,6 +30,7 @@ fn primary(leader: &Leader) -> Primary {
         heartbeat_timeout,
         assumes_fencing: leader.fencing.is_none() && matches!(leader.failover, Failover::After(_)),
         notifies_clients: leader.preset().clients == Clients::Notified,
+        has_separate_watchers: leader.preset().watchers == Watchers::Separate,
         apply: leader.apply,
     }
 }

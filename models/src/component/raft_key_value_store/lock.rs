@@ -274,6 +274,20 @@ impl StoreState {
         env.elect(replica);
     }
 
+    /// Lets a replica lead that has won the lock with the claim `id`. Patroni gives up on a request as it does on a
+    /// renewal, so a database's replica that hears the store too late waits until a renewal succeeds.
+    pub(super) fn take_lead(&mut self, env: &mut Env<'_, '_>, id: u64, replica: ReplicaId) {
+        let may_be_late = env.hosts_data(replica) && env.message_delays().exist();
+        if may_be_late
+            && self.delay_to_leader(env, replica) >= self.settings.lease / 3
+            && let Some(claim) = self.locks.claims.get_mut(&id)
+        {
+            claim.has_stepped_down = true;
+        } else {
+            env.elect(replica);
+        }
+    }
+
     /// Gives a leader that has restarted its lock back, if that has not expired. The lock names the pod, not the
     /// process.
     fn resume_claim(&mut self, env: &mut Env<'_, '_>, client: Client) -> bool {

@@ -395,7 +395,7 @@ impl StoreState {
         let now = env.now;
         env.cancel(timeout_timer);
         self.operations.remove(&id);
-        let Some(task) = client.task else { return env.elect(client.replica) };
+        let Some(task) = client.task else { return self.take_lead(env, id, client.replica) };
         self.waiting.remove(&task);
         env.emit(client.does, now.since(since).as_nanos());
         if client.does == LOCK {

@@ -29,6 +29,10 @@ impl Env<'_, '_> {
         None
     }
 
+    pub(in crate::component) fn hosts_data(&self, replica: ReplicaId) -> bool {
+        self.servers[self.servers[replica].service].data.is_some()
+    }
+
     pub(in crate::component) fn pod_of(&self, replica: ReplicaId) -> Option<PodId> {
         self.servers[replica].pod
     }

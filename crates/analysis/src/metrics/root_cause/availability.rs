@@ -33,7 +33,7 @@ impl Analysis<'_> {
     pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let lacks_only_primary = self.narrow_to_primary(chain, id);
-        if lacks_only_primary && self.explain_lease_store(chain, id) {
+        if lacks_only_primary && (self.explain_lease_store(chain, id) || self.explain_no_majority(chain, id)) {
             return true;
         }
         if self.explain_lag_limit(chain, id) || !lacks_only_primary && self.explain_no_primary(chain, id) {
@@ -291,7 +291,8 @@ impl Analysis<'_> {
     fn explain_lost_nodes(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let claim = format!("replicas of {} are on lost nodes", name(self.layout, at));
-        chain.push(self.finding(Kind::LostNode.label(), at, claim, Vec::new()), at)
+        let is_new = chain.push(self.finding(Kind::LostNode.label(), at, claim, Vec::new()), at);
+        self.explain_no_majority(chain, id) || is_new
     }
 
     fn explain_scale_in(&self, chain: &mut Chain, id: ServiceId) -> bool {

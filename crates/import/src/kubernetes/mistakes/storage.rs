@@ -56,14 +56,15 @@ fn is_data(path: &str) -> bool {
 }
 
 /// Reports the local `volumes` that hold the data of a database or a queue. Caches are skipped, because they always
-/// restart empty.
+/// restart empty, unless Sentinels watch them: an empty master then empties its replicas.
 pub(super) fn check(system: &System, volumes: BTreeMap<String, Local>) -> Vec<Omission> {
     let queues = system.queue_stores();
     let report = |(name, local): (String, Local)| {
         let workload = system.workload(&name)?;
         let topology = workload.application.store.as_ref().map(|store| store.topology.value);
+        let fails_over = workload.application.store.as_ref().is_some_and(|store| store.failover.sentinel.is_some());
         let kept = match workload.role() {
-            Role::Database => "the scenario keeps it unless you set `volumes: false`",
+            role if role == Role::Database || fails_over => "the scenario keeps it unless you set `volumes: false`",
             role if role == Role::Broker || queues.contains(&name) => "the scenario keeps the queued messages",
             _ => return None,
         };

@@ -202,3 +202,10 @@ fn postgresql_gets_no_lease_without_patroni_or_without_a_standby() {
         assert!(!components(&imported).contains(&"Store"));
     }
 }
+
+#[test]
+fn a_watched_redis_without_a_volume_is_reported() {
+    let lines = ["sentinel monitor main store-0.store 6379 2"];
+    let imported = with_sidecar("image: redis", "image: redis, command: [redis-sentinel, /data/s.conf]", &lines);
+    assert!(imported.text.contains("volumes: false"), "{}", imported.text);
+}

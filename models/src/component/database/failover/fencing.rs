@@ -146,6 +146,11 @@ impl Guards {
         self.followers.iter().chain(&self.majority).any(|guard| guard.refuses(now))
     }
 
+    /// Whether the leader had no majority when it last looked, as before the other shards have started.
+    pub(crate) fn lack_majority(&self) -> bool {
+        self.majority.is_some_and(|guard| guard.refuses_from < Time::MAX)
+    }
+
     /// A leader without a majority takes the whole cluster for down.
     pub(crate) fn refuse_reads(&self, now: Time) -> bool {
         self.majority.is_some_and(|guard| guard.refuses(now))

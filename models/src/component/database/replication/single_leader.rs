@@ -244,6 +244,14 @@ impl SingleLeader {
         self.emit_lost(env, writes);
     }
 
+    /// Records that a replica has completed a command. A server takes its connections in turn, so a ping waits for the
+    /// command in progress, but not for the backlog of the others.
+    fn answer_watchers(&mut self, copy: CopyId) {
+        if let Some(pings) = self.pings.as_mut().filter(|_| self.copies.leader() == Some(copy)) {
+            pings.answer();
+        }
+    }
+
     /// Whether a call goes over the client's own connection to the leader.
     fn uses_connection(&self, writes: bool) -> bool {
         self.preset.clients == Clients::StayUntilError && (writes || self.settings.reads == Reads::Leader)
@@ -341,9 +349,7 @@ impl Replicate for SingleLeader {
     }
 
     fn answer_ping(&mut self, now: Time, copy: CopyId) {
-        if let Some(pings) = self.pings.as_mut().filter(|_| self.copies.leader() == Some(copy)) {
-            pings.answer();
-        }
+        self.answer_watchers(copy);
         if let Some(former) = self.former_leaders.iter_mut().find(|former| former.copy == copy)
             && former.answer(now)
         {
@@ -483,6 +489,7 @@ impl Replicate for SingleLeader {
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
+        self.answer_watchers(copy);
         if self.guards_of(env.now, copy).is_some_and(|guards| guards.refuse_reads(env.now)) {
             env.note_mechanism(Mechanism::IsolatedPrimary);
             return None;
@@ -496,6 +503,7 @@ impl Replicate for SingleLeader {
     }
 
     fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
+        self.answer_watchers(copy);
         let Some(guards) = self.guards_of(env.now, copy) else {
             if self.copies.leader().is_some_and(|leader| leader != copy) {
                 env.note_mechanism(Mechanism::FormerPrimary);
@@ -557,7 +565,7 @@ impl Replicate for SingleLeader {
             self.update_states(env, members);
             self.update_guards(env, members);
             self.detect(env, members);
-        } else if !self.former_leaders.is_empty() || env.message_delays().exist() {
+        } else if !self.former_leaders.is_empty() || env.message_delays().exist() || self.guards.lack_majority() {
             self.update_guards(env, members);
         }
         std::mem::take(&mut self.ended)
