@@ -499,3 +499,21 @@ fn nobody_takes_the_lock_through_a_store_that_is_too_slow() {
         when: At("30s"), lasts: "60s")]"#;
     assert!(failed(&redis(&[&PATRONI[..], &[delay]].concat())) > 100.0 * 40.0);
 }
+
+#[test]
+fn the_writes_that_a_fault_holds_up_die_with_their_leader() {
+    let faults = r#"faults=[
+        (what: Latency(delay: "2s"), from: (service: "redis", member: Leader), target: (service: "redis"), when: At("20s")),
+        (what: LoseNodes, target: (service: "redis", member: Leader), when: At("30s")),
+    ]"#;
+    near(of_data(&redis(&[&PATRONI[..], &[faults]].concat()), "lost"), 200.0, 0.05);
+}
+
+#[test]
+fn the_backlog_of_a_slow_redis_replica_dies_with_its_master() {
+    let loss = r#"faults=[(what: LoseNodes, target: (service: "redis", member: Leader), when: At("30s"))]"#;
+    let slow = [loss, r#"components.data.replication.apply="20ms""#, r#"components.data.record_size="100KiB""#];
+    // The followers have applied 1,500 of 3,000 writes, and 61 more fit into their socket buffers.
+    near(of_data(&redis(&slow), "lost"), 1_440.0, 0.02);
+    assert_eq!(of_data(&redis(&[&PATRONI[..], &slow].concat()), "lost"), 0.0);
+}

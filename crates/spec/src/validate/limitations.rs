@@ -1,6 +1,6 @@
 //! Detects the limitations of the models that can turn a failure into a pass in this scenario.
 
-use models::chaos::{Hits, Settings};
+use models::chaos::Hits;
 
 use super::gaps::KnownGap;
 use crate::schema::{Exposure, Fault, Scenario, Step, walk};

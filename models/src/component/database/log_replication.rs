@@ -548,6 +548,15 @@ impl ShardReplicas {
         pending.for_each(|(received, _)| *received = now.min(*received));
     }
 
+    /// Discards the writes that a follower will not get without its leader: those that a fault holds up, and all but
+    /// the first `buffered` of those that it has yet to apply.
+    pub(super) fn stop_sending(&mut self, now: Time, id: CopyId, buffered: u64) {
+        if let Some(copy) = &mut self.copies[id.index()] {
+            let last = copy.received(now + copy.delay).min(copy.applied(now).saturating_add(buffered));
+            copy.pending.truncate((last - copy.settled) as usize);
+        }
+    }
+
     /// Sets the state of a replica. Returns the number of acknowledged writes lost because a crashed leader had not
     /// flushed them.
     pub fn set_state(&mut self, now: Time, id: CopyId, state: State) -> u64 {

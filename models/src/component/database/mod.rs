@@ -252,9 +252,14 @@ impl Data {
     fn new(settings: &settings::Database, context: BuildContext) -> Data {
         let DataOwner { service, writes, regions } = context.kept_by.expect("a service hosts the database");
         let rng = RequestRng::new(context.seed.stream("shards").next_u64());
+        let replication = |number: u16| {
+            let mut replication = settings.replication.build(rng.branch(u64::from(number)));
+            replication.set_record_size(settings.record_size);
+            replication
+        };
         let shard = |number| Shard {
             members: Members::default(),
-            replication: settings.replication.build(rng.branch(u64::from(number))),
+            replication: replication(number),
             timer: Timer::default(),
             written_since_loss: None,
             is_lost: false,

@@ -22,6 +22,8 @@ pub struct Preset {
     pub clients: Clients,
     /// Whether a switchover promotes a follower without first stopping the leader's writes.
     pub has_forced_switchover: bool,
+    /// Whether a follower stores no writes that it has yet to apply, so that its backlog waits at the leader.
+    pub has_no_relay_log: bool,
     pub rejoin: Rejoin,
 }
 

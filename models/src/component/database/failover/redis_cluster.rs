@@ -108,6 +108,7 @@ impl Settings for RedisCluster {
             fencing: Fencing::After(SimDuration::ZERO),
             isolation_timeout: Some(self.node_timeout),
             clients: Clients::StayUntilError,
+            has_no_relay_log: true,
             rejoin: Rejoin {
                 copies_everything: true,
                 copy_delay: SYNC_DELAY,

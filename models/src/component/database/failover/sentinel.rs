@@ -92,6 +92,7 @@ impl Settings for Sentinel {
             fencing: Fencing::After(INFO_PERIOD),
             clients: Clients::StayUntilError,
             has_forced_switchover: true,
+            has_no_relay_log: true,
             rejoin: Rejoin {
                 copies_everything: true,
                 copy_delay: SYNC_DELAY,

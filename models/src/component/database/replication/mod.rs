@@ -212,6 +212,10 @@ pub trait Replicate: DynClone {
     #[doc(hidden)]
     fn process_ended(&mut self, _env: &Env<'_, '_>, _replica: ReplicaId) {}
 
+    /// Called before the run with the size of a write.
+    #[doc(hidden)]
+    fn set_record_size(&mut self, _size: Bytes) {}
+
     /// Called before the run if fresh reads must notice lost writes.
     #[doc(hidden)]
     fn keep_history(&mut self) {}

@@ -20,7 +20,7 @@ use crate::component::database::failover::detection::Pings;
 use crate::component::database::failover::fencing::{FormerLeader, Guards};
 use crate::component::database::failover::preset::{EmptyLeader, Preset, Watchers};
 use crate::component::database::failover::{LeaderRace, Promote};
-use crate::component::database::log_replication::{Commit, LogReplicationSettings, ShardReplicas, State};
+use crate::component::database::log_replication::{Commit, LogReplicationSettings, ShardReplicas, State, Synchronous};
 use crate::component::database::members::Members;
 use crate::component::database::persistence::{Persistence, SavedData};
 use crate::component::database::{CopyId, FRESH_READ};
@@ -34,9 +34,14 @@ const LINGER: SimDuration = SimDuration::from_millis(100);
 /// Redis Cluster's `CLUSTER_WRITABLE_DELAY`.
 const WRITABLE_DELAY: SimDuration = SimDuration::from_secs(2);
 
+/// The most that Linux buffers for a connection whose reader is slow (`tcp_rmem`).
+const SOCKET_BUFFER: Bytes = Bytes::new(6 << 20);
+
 #[derive(Clone)]
 pub(super) struct SingleLeader {
     settings: Leader,
+    /// The most writes that a follower has received and not applied.
+    buffered_max: u64,
     preset: Preset,
     rng: RequestRng,
     copies: ShardReplicas,
@@ -89,6 +94,7 @@ impl SingleLeader {
             pings: preset.ping_every.map(|period| Pings::new(period, Time::ZERO + period.scale(phase))),
             pinged: Vec::new(),
             settings: settings.clone(),
+            buffered_max: u64::MAX,
             preset,
             rng,
             lost_since: None,
@@ -130,8 +136,8 @@ impl SingleLeader {
         // Choose the update order. A running leader is updated after its followers, so that it sends them their missing
         // writes. A dead leader is updated first, so that it sends nothing more.
         let sends = leader.filter(|leader| !is_too_late && members.get(*leader).is_some_and(|leader| leader.is_up));
-        if sends.is_none() && std::mem::take(&mut self.is_ending) {
-            self.copies.deliver(env.now);
+        if sends.is_none() {
+            self.end_sending(env.now);
         }
         let mut all: Vec<_> = members.iter().collect();
         all.order_by_key(|(id, _)| (leader == Some(*id)) == sends.is_some());
@@ -149,6 +155,9 @@ impl SingleLeader {
                 .map_or(SimDuration::ZERO, |leader| env.travel(leader.place, member.place));
             self.copies.place(id, delay, 1.0);
             self.draw_delays(env, members, id, self.rng.branch(env.now.as_nanos()));
+            if state == State::Cut && self.copies.state(id) == State::Up && leader != Some(id) {
+                self.stop_sending_to(env.now, id);
+            }
             self.stop_or_restart(env, id, state);
             let lost = self.copies.set_state(env.now, id, state);
             self.emit_lost(env, lost);
@@ -157,6 +166,23 @@ impl SingleLeader {
         if let Some(leader) = leader.filter(|leader| self.copies.state(*leader) == State::Up) {
             self.is_emptied |= self.empty.remove(&leader);
         }
+    }
+
+    /// Handles the exit of the leader's process. At a graceful stop, it first sends its whole log.
+    fn end_sending(&mut self, now: Time) {
+        if std::mem::take(&mut self.is_ending) {
+            self.copies.deliver(now);
+        } else if self.copies.leader().is_some_and(|id| self.copies.state(id) != State::Down) {
+            for id in self.copies.ids().collect::<Vec<_>>() {
+                self.stop_sending_to(now, id);
+            }
+        }
+    }
+
+    fn stop_sending_to(&mut self, now: Time, id: CopyId) {
+        // The writes that only linger would have been applied by now.
+        let lags = self.copies.lag(now, id) > self.linger() * 2;
+        self.copies.stop_sending(now, id, if lags { self.buffered_max } else { u64::MAX });
     }
 
     /// Whether the leader restarted during a failover that has since been given up.
@@ -310,9 +336,7 @@ impl Replicate for SingleLeader {
     fn leave(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
         if self.copies.leader() == Some(copy) {
             self.replay = 0;
-            if std::mem::take(&mut self.is_ending) {
-                self.copies.deliver(env.now);
-            }
+            self.end_sending(env.now);
         }
         self.copies.remove(env.now, copy);
         self.empty.remove(&copy);
@@ -383,6 +407,13 @@ impl Replicate for SingleLeader {
         self.is_ending = true;
         if self.settings.hand_over.unwrap_or(self.settings.failover.hands_over()) {
             self.transfer_leadership(env, members, false);
+        }
+    }
+
+    fn set_record_size(&mut self, size: Bytes) {
+        // A synchronous follower has what it has acknowledged.
+        if self.preset.has_no_relay_log && self.settings.synchronous == Synchronous::Nobody {
+            self.buffered_max = SOCKET_BUFFER.count() / size.count().max(1);
         }
     }
 
