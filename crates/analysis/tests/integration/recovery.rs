@@ -64,7 +64,7 @@ const TARGETS: [&str; 4] =
 
 fn scenario((component, steps): (&str, &str), fault: &str) -> String {
     let others = match component {
-        "Gpus()" => r#""model": Batcher(time: [(1, "2ms")], on: "it")"#,
+        "Gpus()" => r#""model": Batcher(time: [(1, "2ms")], on: "it", memory: "10%", load_time: "1s")"#,
         _ if component.contains("Lease") => r#""etcd": Store(lease: "15s")"#,
         _ => "",
     };
