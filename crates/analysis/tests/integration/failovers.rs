@@ -517,3 +517,18 @@ fn the_backlog_of_a_slow_redis_replica_dies_with_its_master() {
     near(of_data(&redis(&slow), "lost"), 1_440.0, 0.02);
     assert_eq!(of_data(&redis(&[&PATRONI[..], &slow].concat()), "lost"), 0.0);
 }
+
+#[test]
+fn a_switchover_of_sentinel_loses_a_second_of_writes_even_with_a_minimum_of_replicas() {
+    let results = redis(&[SWITCHOVER, "components.data.replication.min_replicas_to_write=1"]);
+    // The real Redis lost the writes of 1 s, and then refused those of 5.3 s.
+    near(of_data(&results, "lost"), 110.0, 0.05);
+    near(failed(&results), 450.0, 0.2);
+}
+
+#[test]
+fn pings_wait_for_a_retransmission_after_a_cut() {
+    let failovers = |lasts: &str| of_data(&redis(&[&CUT.replace("40s", lasts)]), "failovers");
+    // TCP retransmits 3 s and 6.2 s after the first attempt, and `down_after` is 5 s.
+    assert_eq!([failovers("2500ms"), failovers("4500ms")], [0.0, 1.0]);
+}

@@ -17,11 +17,13 @@ pub(crate) struct Pings {
     at_server: Option<Time>,
     /// For each watcher whose reply the network delays, when it sent its ping and when the reply arrives.
     in_transit: BTreeMap<ReplicaId, (Time, Time)>,
+    /// For each watcher that is cut off, when it sent the first ping that did not get through.
+    blocked: BTreeMap<ReplicaId, Time>,
 }
 
 impl Pings {
     pub(crate) fn new(period: SimDuration, first: Time) -> Pings {
-        Pings { period, next: first, at_server: None, in_transit: BTreeMap::new() }
+        Pings { period, next: first, at_server: None, in_transit: BTreeMap::new(), blocked: BTreeMap::new() }
     }
 
     /// When a ping is due, or a late reply arrives.
@@ -51,6 +53,21 @@ impl Pings {
         }
     }
 
+    /// Records that a watcher's ping cannot get through. Its later ones wait behind it.
+    pub(crate) fn block(&mut self, now: Time, watcher: ReplicaId) {
+        self.blocked.entry(watcher).or_insert(now);
+    }
+
+    /// Asks for each blocked watcher when its first ping `arrives`, given the time at which it was sent.
+    pub(crate) fn unblock(&mut self, arrives: impl Fn(ReplicaId, Time) -> Option<Time>) {
+        for (watcher, sent) in self.blocked.clone() {
+            if let Some(time) = arrives(watcher, sent) {
+                self.blocked.remove(&watcher);
+                self.in_transit.insert(watcher, (sent, time));
+            }
+        }
+    }
+
     pub(crate) fn answer(&mut self) {
         self.at_server = None;
     }
@@ -59,6 +76,7 @@ impl Pings {
     pub(crate) fn reset(&mut self) {
         self.at_server = None;
         self.in_transit.clear();
+        self.blocked.clear();
     }
 
     pub(crate) fn waits_at_server(&self) -> bool {

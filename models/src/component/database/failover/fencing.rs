@@ -32,6 +32,8 @@ pub(crate) struct FormerLeader {
     pub(crate) has_diverged: bool,
     /// When it began to wait for synchronous followers, which have all left it.
     pub(crate) waits_since: Option<Time>,
+    /// Until when it keeps the followers that it had.
+    pub(crate) followed_until: Time,
     contact: Contact,
 }
 
@@ -47,7 +49,15 @@ enum Contact {
 
 impl FormerLeader {
     pub(crate) fn new(now: Time, copy: CopyId, guards: Guards, has_diverged: bool) -> FormerLeader {
-        FormerLeader { copy, replaced: now, guards, has_diverged, waits_since: None, contact: Contact::None }
+        FormerLeader {
+            copy,
+            replaced: now,
+            guards,
+            has_diverged,
+            waits_since: None,
+            followed_until: now,
+            contact: Contact::None,
+        }
     }
 
     /// Records whether messages reach its process. Returns true if one must now be sent.

@@ -14,6 +14,10 @@ pub struct Preset {
     pub ping_every: Option<SimDuration>,
     /// How long a watcher waits for a reply before it takes a replica for down.
     pub ping_timeout: Option<SimDuration>,
+    /// Whether a watcher keeps its connection through a partition, so that its pings wait for TCP's retransmission.
+    pub keeps_ping_connections: bool,
+    /// How long the other followers stay with a former leader that they can still reach.
+    pub repointing: SimDuration,
     /// The time from the decision for a follower until it accepts writes.
     pub promotion: SimDuration,
     pub fencing: Fencing,

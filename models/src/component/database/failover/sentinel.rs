@@ -89,6 +89,8 @@ impl Settings for Sentinel {
             watchers: if self.separate { Watchers::Separate } else { Watchers::Sidecars },
             ping_every: Some(self.ping_period()),
             ping_timeout: Some(self.down_after),
+            keeps_ping_connections: true,
+            repointing: FAILOVER,
             fencing: Fencing::After(INFO_PERIOD),
             clients: Clients::StayUntilError,
             has_forced_switchover: true,

@@ -351,6 +351,7 @@ impl Replicate for SingleLeader {
 
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         self.connections.unblock(|client, replica, since| env.next_retransmission(client, replica, since));
+        self.resume_pings(env, members);
         self.watch_former_leaders(env, members);
         self.update_states(env, members);
         self.update_guards(env, members);
@@ -610,7 +611,9 @@ impl Replicate for SingleLeader {
         let ping = self.pings.as_ref().map(|pings| pings.next(now));
         let fenced = self.former_leaders.iter().filter_map(|former| former.fenced_at(self.preset.fencing));
         let released = self.stranded.first().and_then(|stranded| self.patience_ends(stranded.at));
-        self.copies.next(now).into_iter().chain(self.next_poll).chain(ping).chain(fenced).chain(released).min()
+        let left = self.former_leaders.iter().map(|former| former.followed_until).filter(|time| *time > now);
+        let of_former_leaders = fenced.chain(released).chain(left);
+        self.copies.next(now).into_iter().chain(self.next_poll).chain(ping).chain(of_former_leaders).min()
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {

@@ -167,7 +167,7 @@ impl SingleLeader {
             // A former leader that was paused or busy serves its backlog before it sees that its followers have left.
             let former = &self.former_leaders[index];
             let is_cut = members.get(former.copy).is_some_and(|member| !env.are_connected(leader, member.replica));
-            if is_cut || former.is_in_contact() {
+            if former.followed_until <= env.now && (is_cut || former.is_in_contact()) {
                 self.former_leaders[index].guards = self.updated(env, members, former.copy, former.guards);
             }
         }

@@ -1,7 +1,7 @@
 //! Chooses a successor for the leader, and promotes it.
 
 use gameday_algorithms::outcome::Outcome;
-use sim_core::{Bytes, Draw, Time};
+use sim_core::{Bytes, Draw, SimDuration, Time};
 
 use super::{SingleLeader, former_leaders};
 use crate::component::Env;
@@ -146,6 +146,9 @@ impl SingleLeader {
                 let mut former = FormerLeader::new(now, id, guards, has_diverged);
                 // The ping that it has yet to answer is the first message.
                 former.set_reachable(self.pings.as_ref().is_some_and(Pings::waits_at_server));
+                if self.copies.state(id) == State::Up {
+                    self.stay_with(now, &mut former, copy);
+                }
                 self.former_leaders.push(former);
                 env.set_unfenced(member.replica, true);
             } else if is_unaware {
@@ -172,6 +175,21 @@ impl SingleLeader {
         self.update_states(env, members);
         self.update_guards(env, members);
         env.point_to(members.get(copy).expect("the promoted replica exists").replica);
+    }
+
+    /// Leaves the connected followers with a former leader until they are told of its `successor`. They then have
+    /// writes that the successor lacks.
+    fn stay_with(&mut self, now: Time, former: &mut FormerLeader, successor: CopyId) {
+        let is_connected = |id: &CopyId| ![former.copy, successor].contains(id) && self.copies.state(*id) == State::Up;
+        let followers: Vec<CopyId> = self.copies.ids().filter(is_connected).collect();
+        if followers.is_empty() || self.preset.repointing == SimDuration::ZERO {
+            return;
+        }
+
+        former.followed_until = now + self.preset.repointing;
+        for id in followers {
+            self.request_copy(now, id);
+        }
     }
 
     /// Handles the end of the leader's lock. A leader that runs notices it and closes its connections. A paused one

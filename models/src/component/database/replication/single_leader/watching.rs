@@ -6,6 +6,7 @@ use sim_core::{SimDuration, Time};
 use super::SingleLeader;
 use crate::chaos::Side;
 use crate::component::Env;
+use crate::component::database::failover::clients::Client;
 use crate::component::database::failover::preset::Watchers;
 use crate::component::database::members::{Member, Members};
 use crate::requests::attribution::Mechanism;
@@ -118,17 +119,29 @@ impl SingleLeader {
         if !env.message_delays().exist() {
             return;
         }
-        for watcher in self.voters(env, members).running {
-            // A partition silences the leader by itself, and watchers reconnect when it ends.
+        for watcher in self.voters(env, members).running.into_iter().filter(|watcher| *watcher != member.replica) {
             let side = self.side_of(env, watcher);
-            if watcher != member.replica
-                && env.is_reached_from(side, member.replica)
-                && let Some(pings) = &mut self.pings
-            {
+            let Some(pings) = &mut self.pings else { return };
+
+            if env.is_reached_from(side, member.replica) {
                 let delay = env.added_round_trip(side, member.replica, self.rng.branch(env.identity(watcher)));
                 pings.delay(env.now, watcher, delay.min(RECONNECT));
+            } else if self.preset.keeps_ping_connections {
+                pings.block(env.now, watcher);
             }
         }
+    }
+
+    /// Lets the pings that a partition has held up arrive with TCP's next retransmission.
+    pub(super) fn resume_pings(&mut self, env: &Env<'_, '_>, members: &Members) {
+        let Some(leader) = self.leading_member(members).map(|member| member.replica) else { return };
+        let Some(mut pings) = self.pings.take() else { return };
+
+        pings.unblock(|watcher, sent| {
+            let next = env.next_retransmission(Client::Replica(watcher), leader, sent).unwrap_or(env.now);
+            env.is_reached_from(self.side_of(env, watcher), leader).then_some(next.min(env.now + RECONNECT))
+        });
+        self.pings = Some(pings);
     }
 }
 
