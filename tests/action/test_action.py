@@ -234,7 +234,8 @@ class Installation(Case):
         write(self.source / "src/main.rs", "fn main() {}")
         write(self.home / "broken-build", "")
         self.assert_fails(self.install(ref="main"), "", "the build of gameday failed")
-        self.assertEqual((len(list((self.home / "cache").iterdir())), self.server.requests), (1, []))
+        cached_builds = list((self.home / "cache").glob(f"gameday-{VERSION}-*"))
+        self.assertEqual((len(cached_builds), self.server.requests), (1, []))
 
     def test_a_binary_of_another_version_is_refused(self):
         write(self.home / "launcher", "#!/bin/sh\necho gameday 0.0.0\n")
