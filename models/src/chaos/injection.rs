@@ -1,8 +1,9 @@
-//! The life cycle of an injection: selecting its victims, applying the fault, and reverting exactly its own effects.
+//! The life cycle of an injection: applying the fault to its victims, and reverting exactly its own effects.
+
+mod selection;
 
 use gameday_algorithms::ids::{FaultId, InjectionId, PodId, PoolId};
-use gameday_algorithms::nemesis::VictimId;
-use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
+use gameday_algorithms::place::{NodeId, ZoneId};
 use gameday_algorithms::raft::Loss;
 use gameday_algorithms::self_healing::Affected;
 use sim_core::order::Order;
@@ -10,8 +11,7 @@ use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 
-use super::draws::VictimKind;
-use super::named_victims::{self, NamedVictims};
+use super::named_victims::NamedVictims;
 use super::operator::Act;
 use super::target::Drawn;
 use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target};
@@ -256,151 +256,6 @@ impl World {
         let mut disruption = self.chaos.take_disruption(injection.fault);
         disruption.advance(self, cx, &injection);
         self.chaos.faults[injection.fault].disruption = disruption;
-    }
-
-    /// Creates the next injection of a fault, and selects its victims.
-    fn new_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId, named: Option<&NamedVictims>) -> Injection {
-        let mut rng = self.chaos.faults[id].rng.clone();
-        let lasts = self.chaos.draw_duration(id);
-        let senders = named.and_then(|named| named.senders.clone()).or_else(|| self.choose_senders(cx, id, &mut rng));
-        let fault = &self.chaos.faults[id];
-        let hits = fault.hits;
-        let mut target = fault.target.clone();
-        if named.is_some() {
-            target = Target { count: Some(u32::MAX), share: None, ..target };
-        }
-        let is_eligible = |victim| named.is_none_or(|named| named.victims.contains(&victim));
-        let mut from = fault.from.clone();
-        let has_sender = self.choose_sending_pod(id, &mut from, &mut rng);
-        let in_role = if has_sender { self.pods_in_role(id, &target) } else { Some(Vec::new()) };
-        let chance = fault.schedule.chance();
-        let mut pods = Vec::new();
-        let mut nodes = Vec::new();
-        let mut zones = Vec::new();
-        let mut members = Vec::new();
-        let mut hosting_zones = Vec::new();
-        let ends = lasts.map_or(Time::MAX, |duration| cx.now + duration);
-        let is_outside_pods =
-            hits.are_members() || target.component.is_some() || self.chaos.member_choices.contains_key(&id);
-        match hits {
-            _ if is_outside_pods && let Some(named) = named => members = named_victims::members(&named.victims),
-            _ if is_outside_pods => {
-                let choice = self.chaos.member_choices.get(&id).copied();
-                members =
-                    self.choose_members(cx, id, (&target, choice), senders.as_deref().unwrap_or_default(), &mut rng);
-            }
-            Hits::Named | Hits::Members | Hits::Seats => {}
-            Hits::Pods if fault.disruption.selects_failed() => {
-                let stuck = self.cluster.stuck_pods_in(&target);
-                pods = target.draw(stuck, chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
-            }
-            Hits::Pods if fault.disruption.selects_leaders() => {
-                let leaders = self.leaders_with_successor(cx.now, id, &target);
-                pods = target.draw(leaders, chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
-            }
-            Hits::Nodes if fault.disruption.selects_failed() => {
-                let mut down = self.cluster.nodes_in(&target, true);
-                down.retain(|node| !self.cluster[*node].alive);
-                nodes = target.draw(down, chance, |node| self.cluster.identity_of_node(node), &mut rng);
-            }
-            Hits::Pods | Hits::Messages | Hits::Calls => {
-                if fault.disruption.includes_members()
-                    && target.is_place()
-                    && target.selects_machines()
-                    && chance.is_none()
-                {
-                    members = self
-                        .members_in(&Vec::from_iter(self.hosting_places(&target).into_iter().map(|(_, zone)| zone)));
-                }
-                let mut running = in_role.unwrap_or_else(|| self.cluster.pods_in(&target));
-                running.retain(|pod| is_eligible(VictimId::Pod(*pod)));
-                pods = target.draw(running.clone(), chance, |pod| self.cluster.identity_of_pod(pod), &mut rng);
-                self.note_draw(id, &running, &pods, |world, pod| world.kinds_of_pod(cx.now, pod));
-            }
-            Hits::Nodes => {
-                // If the fault hits all matching nodes, include those that are already down, so that they stay down
-                // until it ends.
-                let down = !target.is_drawn() && chance.is_none();
-                let mut matching = self.cluster.nodes_in(&target, down);
-                matching.retain(|node| is_eligible(VictimId::Node(*node)));
-                if let Some(pods) = in_role {
-                    matching.retain(|node| pods.iter().any(|pod| self.cluster[*pod].node == Some(*node)));
-                }
-                nodes = target.draw(matching.clone(), chance, |node| self.cluster.identity_of_node(node), &mut rng);
-                self.note_draw(id, &matching, &nodes, |world, node| world.kinds_of_node(cx.now, node));
-                if target.is_place() && chance.is_none() && (target.region.is_some() || target.zone.is_some()) {
-                    hosting_zones = self.hosting_places(&target).into_iter().map(|(_, zone)| zone).collect();
-                    members = self.members_in(&hosting_zones);
-                }
-            }
-            Hits::Zones | Hits::Regions => {
-                let count = target.count.or(target.share.is_none().then_some(1));
-                let among = Target { count, ..target.clone() };
-                let mut places = self.losable_places(&target);
-                places.retain(|(region, zone)| {
-                    is_eligible(VictimId::Zone(*zone)) || is_eligible(VictimId::Region(*region))
-                });
-                let hosting = self.hosting_places(&target);
-                let drawn = if hits == Hits::Zones {
-                    let identity = |zone| super::target::identity_of_zone(&self.network, &places, zone);
-                    let drawn = among.draw(places.clone(), chance, identity, &mut rng);
-                    self.note_draw(id, &places, &drawn, |_, (region, zone)| vec![VictimKind::Zone(region, zone)]);
-                    drawn
-                } else {
-                    let mut all: Vec<_> = places.iter().map(|(region, _)| *region).collect();
-                    all.dedup();
-                    let regions = among.draw(all.clone(), chance, |region| self.network.identity(region), &mut rng);
-                    self.note_draw(id, &all, &regions, |_, region| vec![VictimKind::Region(region)]);
-                    let hosting = hosting.into_iter().filter(|(region, _)| regions.contains(region));
-                    hosting_zones.extend(hosting.map(|(_, zone)| zone));
-                    places.into_iter().filter(|(region, _)| regions.contains(region)).collect()
-                };
-                zones = drawn.into_iter().map(|(_, zone)| zone).collect();
-                let all = self.cluster.nodes_in(&Target::default(), true);
-                nodes = all.into_iter().filter(|node| zones.contains(&self.cluster[*node].place.zone)).collect();
-                hosting_zones.extend(&zones);
-                members = self.members_in(&hosting_zones);
-            }
-        }
-        self.chaos.faults[id].rng = rng;
-        let id_next = InjectionId(self.chaos.injections);
-        let pools = Vec::new();
-        let effects = Vec::new();
-        Injection {
-            id: id_next,
-            fault: id,
-            target,
-            from,
-            pods,
-            nodes,
-            members,
-            senders,
-            zones,
-            hosting_zones,
-            pools,
-            effects,
-            affects_new_pods: named.is_none() && self.chaos.on_new_pods.contains(&id),
-            is_outside_pods,
-            began: cx.now,
-            lasts,
-            ends,
-        }
-    }
-
-    /// The zones of the target that have nodes, or else those that host Raft members or remote components.
-    pub(super) fn losable_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
-        let places = self.cluster.places_in(target);
-        if places.is_empty() { self.hosting_places(target) } else { places }
-    }
-
-    /// The zones of the target that have Raft members or servers of remote components, in order.
-    pub(super) fn hosting_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
-        let members = self.consensus_groups().flat_map(|(_, group)| group.ids().map(move |id| group.place(id)));
-        let all = members.map(|place| (place.region, place.zone)).chain(self.chaos.hosts.places());
-        let mut places: Vec<_> = all.filter(|&(region, zone)| target.holds(region, zone)).collect();
-        places.order_by(Ord::cmp);
-        places.dedup();
-        places
     }
 
     /// Ends an injection. Most operator actions and the `GreedyAgents` fault can only be undone through the control
