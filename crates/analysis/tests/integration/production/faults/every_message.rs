@@ -108,7 +108,13 @@ const MESSAGES: [(Message, &str, &[&str]); 9] = [
     (
         Message::Replication,
         "Database replication",
-        &["replication/single_leader.rs", "single_leader/watching.rs", "data_hosts.rs", "replication/quorum.rs"],
+        &[
+            "replication/single_leader.rs",
+            "single_leader/replica_states.rs",
+            "single_leader/watching.rs",
+            "data_hosts.rs",
+            "replication/quorum.rs",
+        ],
     ),
     (Message::StoreLease, "Leases in a store", &["raft_key_value_store/lock.rs"]),
     (Message::HealthCheck, "Proxy health checks", &["health_checks.rs"]),
