@@ -46,7 +46,7 @@ const WORST: &[(&str, Option<Worst>)] = &[
     ("gameday", Some(("crowd", 300.0, 340.0, 59.0, "overload at shop < pod startup at shop"))),
     ("gorilla", None),
     ("hello", None),
-    ("hot-key", Some(("fans", 180.0, 360.0, 39.0, "overload at database < traffic at fans"))),
+    ("hot-key", Some(("fans", 180.0, 360.0, 39.0, "overload at database < hot key at database < traffic at fans"))),
     ("hot-swap", None),
     ("kong", Some(("europeans", 300.0, 305.0, 26.0, "lost node at shop"))),
     ("latency-monkey", Some(("customers", 120.0, 240.0, 12.5, "network at stock"))),
