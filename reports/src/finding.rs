@@ -79,6 +79,7 @@ fn event(what: &str) -> &str {
         "leads" => "new leader",
         "no leader" => "no leader in",
         "two primaries" => "two primaries in",
+        "one primary" => "one primary in",
         "writes lost" => "writes lost in",
         "names renewed" => "DNS records refreshed by the",
         "names not renewed" => "DNS records not refreshed by the",

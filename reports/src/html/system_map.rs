@@ -169,11 +169,11 @@ fn data_marks(results: &Results) -> Vec<Value> {
         let [from, to] = [incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds)];
         marks.push(mark(&incident.subject, "lost writes", from, to));
 
-        let mut during = journal.iter().filter(|[time, ..]| (from..=to).contains(&seconds(time)));
-        while let Some([start, ..]) =
-            during.find(|[_, what, name]| *what == "two primaries" && *name == incident.subject)
-        {
-            let end = during.find(|[_, what, _]| *what == "stepped down").map_or(to, |[time, ..]| seconds(time));
+        let is_during =
+            |[time, _, name]: &&[&str; 3]| *name == incident.subject && (from..=to).contains(&seconds(time));
+        let mut during = journal.iter().filter(is_during);
+        while let Some([start, ..]) = during.find(|[_, what, _]| *what == "two primaries") {
+            let end = during.find(|[_, what, _]| *what == "one primary").map_or(to, |[time, ..]| seconds(time));
             marks.push(mark(&incident.subject, "two primaries", seconds(start), end));
         }
     }

@@ -243,7 +243,13 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         };
         // A mechanism that stays at work is recorded every second.
         for stretch in times.chunk_by(|earlier, later| later.since(*earlier).as_secs_f64() < 3.0) {
-            note(stretch[0], 3, what, layout.caller(Caller::Component(id)), how.to_owned());
+            let name = layout.caller(Caller::Component(id));
+            note(stretch[0], 3, what, name, how.to_owned());
+
+            let end = stretch[stretch.len() - 1] + SimDuration::from_secs(1);
+            if matches!(mechanism, Mechanism::TwoPrimaries(_)) && end.since(Time::ZERO) < layout.scenario.duration {
+                note(end, 3, "one primary", name, "the former one acknowledges no more writes".to_owned());
+            }
         }
     }
     for (time, (pod, service)) in &cluster.missing_dependencies.0 {
