@@ -18,7 +18,7 @@ const ROUNDING: f64 = 1e-9;
 const PLACES_MAX: usize = 9;
 
 /// The readable name of each metric, for use in sentences. Tables show the metric's identifier instead.
-const PROSE_NAMES: [(&str, &str); 20] = [
+const PROSE_NAMES: [(&str, &str); 22] = [
     (metric::LATENCY_MEAN, "mean latency"),
     (metric::LATENCY_P50, "median latency"),
     (metric::LATENCY_P95, "p95 latency"),
@@ -36,6 +36,8 @@ const PROSE_NAMES: [(&str, &str); 20] = [
     (metric::REPLICAS_READY_MAX, "peak replicas"),
     (metric::LEADERLESS, "time without a leader"),
     (metric::LEADERLESS_MAX, "longest time without a leader"),
+    (metric::LOST, "loss"),
+    (metric::FAILOVERS, "failover count"),
     ("leader_changes", "leader changes"),
     ("recover", "time to recover"),
     ("took", "rollout time"),

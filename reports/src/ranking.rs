@@ -270,7 +270,7 @@ impl Ranking {
         for metric in (0..self.measured).filter(|metric| !columns.contains(metric)) {
             if !failed_request_latency::is_in_estimate(&self.results, 0, metric) && self.mean(0, metric) != 0.0 {
                 let name = format::prose_name(&self.results.metrics[metric].label());
-                values.push(format!("{name} {}", self.plain_value(0, metric)));
+                values.push(format!("{name} ({})", self.plain_value(0, metric)));
             }
         }
         (!values.is_empty()).then(|| format!("All configurations have about the same {}.", values.join(", ")))
