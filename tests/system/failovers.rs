@@ -21,7 +21,7 @@ fn the_map_and_the_timeline_show_two_primaries_and_lost_writes() {
     scratch.expect(0, "run two-primaries --reps 1 --export chaos-mesh --out out");
 
     assert_has(&scratch.read("out/report.html"), &[r#""text":"two primaries""#, r#""text":"lost writes""#]);
-    assert_has(&scratch.read("out/journal.csv"), &["two primaries,data", "writes lost,data"]);
+    assert_has(&scratch.read("out/journal.csv"), &["two primaries,data", "one primary,data", "writes lost,data"]);
     let export = scratch.read("out/chaos-mesh.yaml");
     assert!(export.contains("it selects pods by their role") && !export.contains("kind:"), "{export}");
 }
@@ -60,4 +60,8 @@ fn what_the_model_of_a_failover_leaves_out_is_inconclusive() {
     ] {
         assert_has(&scratch.expect(0, &format!("{run} --set {change}")), &["INCONCLUSIVE", gap]);
     }
+
+    let regions = r#"--set regions={"eu":(city:"frankfurt",zones:3),"uk":(city:"london",zones:3)}"#;
+    let output = scratch.expect(0, &format!(r#"{run} {regions} --set faults[0].target=(region:"uk")"#));
+    assert_has(&output, &["INCONCLUSIVE", "one of two regions"]);
 }

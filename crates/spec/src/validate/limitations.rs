@@ -60,17 +60,25 @@ fn connections_to_lost_primary(scenario: &Scenario, index: usize, fault: &Fault)
 }
 
 /// Separate Sentinels never fail, but real ones keep a majority after the loss of any zone only in three zones or more.
+/// The same holds for regions.
 fn watchers_in_lost_zone(scenario: &Scenario, index: usize, fault: &Fault) -> Option<KnownGap> {
     let zones: u16 = scenario.regions.values().map(|region| region.zones).sum();
-    let hits_zone = matches!(fault.what.hits(), Hits::Zones | Hits::Regions)
-        || fault.target.zone.is_some() && fault.target.service.is_none();
-    let mut components = scenario.components.iter().filter(|_| hits_zone && zones == 2);
-    let (name, _) = components
+    let is_place = fault.target.service.is_none();
+    let hits_region = fault.what.hits() == Hits::Regions || is_place && fault.target.region.is_some();
+    let hits_zone = fault.what.hits() == Hits::Zones || is_place && fault.target.zone.is_some();
+    let places = match (hits_zone, hits_region) {
+        (true, _) if zones == 2 => "zones",
+        (false, true) if scenario.regions.len() == 2 => "regions",
+        _ => return None,
+    };
+    let (name, _) = scenario
+        .components
+        .iter()
         .find(|(_, component)| component.properties().primary().is_some_and(|primary| primary.has_separate_watchers))?;
 
-    let message = format!("the Sentinels of {name} never fail, but one of two zones has the majority of real ones");
+    let message = format!("the Sentinels of {name} never fail, but one of two {places} has the majority of real ones");
     let problem = Problem::new(Code::Unmeasured, format!("faults[{index}].target"), message);
-    Some(KnownGap::new(problem.help("use three zones, or remove `separate`"), None, &[]))
+    Some(KnownGap::new(problem.help(format!("use three {places}, or remove `separate`")), None, &[]))
 }
 
 /// A pool connects only to the leader, so its reads miss no write, although the followers are meant to serve them.
