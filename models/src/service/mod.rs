@@ -151,6 +151,8 @@ pub(crate) struct Service {
     pub(crate) data: Option<ComponentId>,
     /// The former leaders of that data that still accept writes.
     pub(crate) unfenced: BTreeSet<ReplicaId>,
+    /// When the leader of each shard last took or renewed its lock, if a store elects it.
+    pub(crate) lock_renewals: BTreeMap<u16, Time>,
     /// The region of each shard, if the data is sharded by region.
     pub(crate) regions: Vec<RegionId>,
     /// The traffic split and per-version metrics, if the service has releases.
@@ -177,6 +179,7 @@ impl Service {
             cpu: CpuSettings::default(),
             upstreams: vec![Upstream::new(pool)],
             data: None,
+            lock_renewals: BTreeMap::new(),
             unfenced: BTreeSet::new(),
             regions: Vec::new(),
             versions: None,

@@ -74,7 +74,8 @@ def scenario(schedule: Schedule) -> str:
     is_redis = schedule.system != "patroni"
     components = f'"data": {database(schedule)},'
     if not is_redis:
-        components += f' "etcd": Store(group: (members: 1), lease: "{schedule.settings["ttl"]}s"),'
+        timers = 'lease: "{ttl}s", renew_every: "{loop_wait}s", renew_timeout: "{retry_timeout}s"'
+        components += f' "etcd": Store(group: (members: 1), {timers.format(**schedule.settings)}),'
 
     endpoints = '"write": [Work("50us"), Use(of: "data", to: "write")],'
     workloads = ""

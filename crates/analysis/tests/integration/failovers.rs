@@ -185,6 +185,40 @@ fn a_patroni_leader_that_restarts_within_its_lease_leads_on() {
 }
 
 #[test]
+fn a_patroni_leader_steps_down_when_a_renewal_has_failed_for_its_timeout() {
+    let cut = r#"faults=[(what: Partition, from: (service: "redis", member: Leader), target: (component: "etcd"),
+        when: At("30s"), lasts: "9s")]"#;
+    let with = |store: &str, seed: u32| {
+        redis(&[&format!("components.etcd=Store({store})"), PATRONI[1], cut, &format!("seed={seed}")])
+    };
+
+    for seed in 1..=8 {
+        assert_eq!(failed(&with(r#"lease: "60s""#, seed)), 0.0);
+
+        // It steps down 4 to 6 s into the cut, and leads again at most 3.5 s after it.
+        let hasty = with(r#"lease: "60s", renew_every: "2s", renew_timeout: "4s""#, seed);
+        assert!((450.0..=850.0).contains(&failed(&hasty)), "{seed}: {}", failed(&hasty));
+        assert_eq!(of_data(&hasty, "failovers"), 0.0);
+    }
+
+    let too_slow = errors_with(REDIS, r#"components.etcd=Store(lease: "30s", renew_every: "20s")"#);
+    assert!(too_slow.contains("must be longer than `renew_every` (20s) and `renew_timeout` (10s)"), "{too_slow}");
+}
+
+#[test]
+fn a_patroni_leader_that_renews_often_outlasts_a_longer_pause() {
+    let pause = PAUSE.replace("10s", "17s");
+    let failovers = |every: &str| {
+        let store = format!(r#"components.etcd=Store(lease: "20s", renew_every: "{every}", renew_timeout: "3s")"#);
+        let runs = (1..=8).map(|seed| redis(&[&store, PATRONI[1], &pause, &format!("seed={seed}")]));
+        runs.map(|results| of_data(&results, "failovers")).sum::<f64>()
+    };
+
+    assert_eq!(failovers("2s"), 0.0);
+    assert!(failovers("14s") >= 4.0);
+}
+
+#[test]
 fn a_role_stays_with_its_pod_and_follows_a_failover() {
     let twice = r#"faults=[(what: Crash, target: (component: "data", member: Leader), when: Times(["20s", "60s"]), lasts: "15s")]"#;
     assert_eq!(of_data(&redis(&[twice]), "failovers"), 2.0);

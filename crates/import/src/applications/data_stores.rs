@@ -82,6 +82,8 @@ fn failover(settings: &mut Settings, sentinel: Option<Sentinel>) -> Failover {
         min_replicas_lag_seconds: settings.amount("min_replicas_lag", 1.0),
         persistence,
         lease_seconds: settings.word("patroni").and_then(|_| settings.amount("lease", 1.0)),
+        loop_wait_seconds: settings.amount("loop_wait", 1.0),
+        retry_timeout_seconds: settings.amount("retry_timeout", 1.0),
         maximum_lag_bytes: settings.amount("maximum_lag", 1.0),
     }
 }

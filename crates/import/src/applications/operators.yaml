@@ -27,6 +27,8 @@
     - {name: POSTGRESQL_MAX_CONNECTIONS, value: $spec/postgresql/parameters/max_connections}
     # Spilo has no variable for each of these, so they are named after their fields.
     - {name: spec.patroni.ttl, value: $spec/patroni/ttl}
+    - {name: spec.patroni.loop_wait, value: $spec/patroni/loop_wait}
+    - {name: spec.patroni.retry_timeout, value: $spec/patroni/retry_timeout}
     - {name: spec.patroni.maximum_lag_on_failover, value: $spec/patroni/maximum_lag_on_failover}
   port: 5432
   services: [NAME, NAME-repl]

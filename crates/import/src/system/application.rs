@@ -143,6 +143,8 @@ pub(crate) struct Failover {
     pub(crate) persistence: Option<Sourced<Persistence>>,
     /// Patroni's `ttl`. Set only if Patroni manages the store.
     pub(crate) lease_seconds: Option<Sourced<f64>>,
+    pub(crate) loop_wait_seconds: Option<Sourced<f64>>,
+    pub(crate) retry_timeout_seconds: Option<Sourced<f64>>,
     pub(crate) maximum_lag_bytes: Option<Sourced<f64>>,
 }
 

@@ -707,6 +707,7 @@ impl ComponentModel for Data {
                     ProcessEvent::Leaves => replication.hand_over(env, members, copy),
                     ProcessEvent::Leads if replication.accepts_lock(env, members, copy, self.settings.record_size) => {
                         env.emit_elected(replica);
+                        env.note_lock_renewal(replica);
                         replication.elected(env, members, Some(copy));
                     }
                     ProcessEvent::Leads => _ = env.depose(replica),

@@ -9,13 +9,12 @@
 //! the result immediately. A leader that shuts down gracefully resigns. One that dies has no successor until its lease
 //! expires, and leads on if it restarts before that.
 //! If a database finds the elected replica unfit to lead, the replica releases the lock, and campaigns again
-//! after a third of the lease.
+//! after `renew_every`.
 //!
 //! As in etcd, no lease expires while the store has no Raft leader, and a new Raft leader resets all leases. A
-//! service's leader does not rely on this. It steps down if renewal fails at both one third and two thirds of its
-//! lease, and resumes once a renewal succeeds, so it never overlaps with its successor. Patroni does this for
-//! PostgreSQL outside failsafe mode: by default, it renews a 30 s lease (`ttl`) every 10 s (`loop_wait`), and gives up
-//! after another 10 s (`retry_timeout`).
+//! service's leader does not rely on this. It steps down if a renewal still fails after `renew_timeout`, and resumes
+//! once one succeeds, so it never overlaps with its successor. Patroni does this for PostgreSQL outside failsafe mode
+//! (`_handle_dcs_error` in ha.py of Patroni 4.1).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,15 +23,13 @@ use gameday_algorithms::raft::{Input, MemberId};
 use sim_core::rng::{Draw, hash_words};
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
+use super::settings::Renewal;
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
 use crate::chaos::{Side, Transmission};
 use crate::component::{AccessContext, Env};
 
 /// A hash salt that separates election keys from request keys.
 const ELECTION: u64 = 0x656c_6563_7469_6f6e;
-
-/// The number of consecutive failed renewals after which a service's leader steps down, before its lease expires.
-const MISSED_MAX: u32 = 2;
 
 /// The claims on all locks, in the order in which the Raft group committed them.
 #[derive(Clone, Debug, Default)]
@@ -53,8 +50,8 @@ struct Claim {
     holder: Holder,
     /// When the lease expires, if this claim holds the lock.
     until: Time,
-    /// The number of consecutive failed lease renewals.
-    missed: u32,
+    /// Whether the last attempt to renew the lease failed.
+    has_missed: bool,
     /// Whether the holder has stepped down as its service's leader after failed renewals.
     has_stepped_down: bool,
     /// Whether the claim's holder declined the leadership. If so, it campaigns again after this claim ends.
@@ -84,6 +81,10 @@ impl Locks {
 }
 
 impl StoreState {
+    fn renewal_of(&self, client: Client) -> Renewal {
+        if client.does == CAMPAIGN { self.settings.leader_renewal() } else { self.settings.lock_renewal() }
+    }
+
     /// Appends a client's claim to the queue of its lock.
     pub(super) fn join(&mut self, env: &mut Env<'_, '_>, id: u64, client: Client, has_left: bool) {
         let holder = if has_left { Holder::Left } else { Holder::Alive };
@@ -92,7 +93,7 @@ impl StoreState {
             pod: env.identity(client.replica),
             holder,
             until: Time::MAX,
-            missed: 0,
+            has_missed: false,
             has_stepped_down: false,
             has_declined: false,
             lease_timer: None,
@@ -108,6 +109,7 @@ impl StoreState {
             self.locks.queues.remove(&key);
             return;
         };
+        let renewal = self.renewal_of(self.locks.claims[&id].client);
         let claim = self.locks.claims.get_mut(&id).expect("a queued id has a claim");
         if claim.until < Time::MAX {
             return;
@@ -115,7 +117,7 @@ impl StoreState {
         // If the client died while queued, count the lease from its death, when renewals stopped.
         let from = if let Holder::Dead(since) = claim.holder { since } else { env.now };
         claim.until = env.now.max(from + self.settings.lease);
-        let mut next = claim.until.since(env.now).min(self.settings.lease / 3);
+        let mut next = claim.until.since(env.now).min(renewal.every);
         if env.now == Time::ZERO {
             // This leader was elected before the run began, so start it at a random point between two lease renewals.
             let since = next.scale(self.phases.branch(env.identity(claim.client.replica)).unit());
@@ -154,7 +156,7 @@ impl StoreState {
             if holder == Holder::Alive {
                 self.call(env, client);
             } else if has_declined {
-                self.call_after(env, client, self.settings.lease / 3);
+                self.call_after(env, client, self.renewal_of(client).every);
             }
         }
         self.grant(env, client.key);
@@ -164,27 +166,32 @@ impl StoreState {
     pub(super) fn check_lease(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Claim { client, holder, .. } = self.locks.claims[&id];
         let is_awake = holder == Holder::Alive && !env.is_paused(client.replica);
-        let lease = self.settings.lease;
-        // A service's leader gives up on a renewal when the next is due. etcd's client waits until the lease ends.
-        let patience = if client.does == CAMPAIGN { lease / 3 } else { lease * 2 / 3 };
-        let is_heard = (is_awake || holder == Holder::Left) && self.delay_to_leader(env, client.replica) < patience;
+        let renewal = self.renewal_of(client);
+        let is_heard =
+            (is_awake || holder == Holder::Left) && self.delay_to_leader(env, client.replica) < renewal.timeout;
         let is_renewed = is_awake && is_heard;
         let claim = self.locks.claims.get_mut(&id).expect("the claim is active");
         if is_renewed || self.group.leader().is_none() {
-            claim.until = env.now + lease;
+            claim.until = env.now + self.settings.lease;
         }
-        if is_renewed {
-            claim.missed = 0;
-            if std::mem::take(&mut claim.has_stepped_down) {
-                env.elect(client.replica);
+
+        let mut wait = renewal.every;
+        if client.does == CAMPAIGN && is_awake {
+            if is_renewed {
+                env.note_lock_renewal(client.replica);
+                if std::mem::take(&mut claim.has_stepped_down) {
+                    env.elect(client.replica);
+                }
+            } else if claim.has_missed {
+                claim.has_stepped_down |= env.step_down(client.replica);
+            } else {
+                wait = renewal.timeout;
             }
-        } else if is_awake {
-            claim.missed += 1;
-            claim.has_stepped_down |=
-                claim.missed >= MISSED_MAX && client.does == CAMPAIGN && env.step_down(client.replica);
+            claim.has_missed = !is_renewed;
         }
+
         let left = claim.until.since(env.now);
-        let next = if left.as_nanos() > 0 { left.min(lease / 3) } else { lease / 3 };
+        let next = if left.as_nanos() > 0 { left.min(wait) } else { wait };
         claim.lease_timer = Some(env.after(next, id * KINDS + LEASE));
         if left.as_nanos() == 0 && holder == Holder::Left && !is_heard {
             claim.holder = Holder::Dead(env.now);
@@ -279,7 +286,7 @@ impl StoreState {
     pub(super) fn take_lead(&mut self, env: &mut Env<'_, '_>, id: u64, replica: ReplicaId) {
         let may_be_late = env.hosts_data(replica) && env.message_delays().exist();
         if may_be_late
-            && self.delay_to_leader(env, replica) >= self.settings.lease / 3
+            && self.delay_to_leader(env, replica) >= self.settings.leader_renewal().timeout
             && let Some(claim) = self.locks.claims.get_mut(&id)
         {
             claim.has_stepped_down = true;
@@ -298,7 +305,7 @@ impl StoreState {
         if !is_own || claim.until <= env.now {
             return false;
         }
-        *claim = Claim { client, holder: Holder::Alive, missed: 0, has_stepped_down: true, ..claim.clone() };
+        *claim = Claim { client, holder: Holder::Alive, has_missed: false, has_stepped_down: true, ..claim.clone() };
         let id = *first.expect("the claim is the first in its queue");
         if let Some(timer) = claim.lease_timer.take() {
             env.cancel(timer);

@@ -20,6 +20,12 @@ const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
 /// The smallest allowed value of the `lease` setting.
 const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
+/// The smallest allowed value of the `renew_every` and `renew_timeout` settings.
+const RENEWAL_MIN: SimDuration = SimDuration::from_millis(100);
+
+/// Patroni's default `loop_wait` and `retry_timeout`.
+const LEADER_RENEWAL: SimDuration = SimDuration::from_secs(10);
+
 /// A key-value store replicated with Raft, modelled on etcd 3.4.
 ///
 /// Limitations: a store has unlimited capacity. Value sizes, range queries, transactions and watches are not modelled.
@@ -35,6 +41,14 @@ pub struct Store {
     pub timeout: SimDuration,
     /// Lease TTL: how long a holder keeps a lock without renewing it, at least 1s. Default: 60s, as for etcd sessions.
     pub lease: SimDuration,
+    /// How often a holder renews its lease. Default: a third of `lease`, and at most 10s for a database's leader.
+    /// Upstream: Patroni `loop_wait`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub renew_every: Option<SimDuration>,
+    /// How long a holder tries to renew its lease. A database's leader then steps down. Default: a third of `lease` and
+    /// at most 10s for such a leader, and otherwise the rest of the lease. Upstream: Patroni `retry_timeout`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub renew_timeout: Option<SimDuration>,
     /// Whether to check Raft's safety properties and the linearizability of client operations. A violation fails
     /// the run, and is counted in the `violations` metric. Default: false.
     pub check: bool,
@@ -56,6 +70,27 @@ pub struct Store {
     /// omitted, they take no time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshots: Option<Snapshots>,
+}
+
+/// When the holder of a lock renews its lease.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Renewal {
+    pub every: SimDuration,
+    pub timeout: SimDuration,
+}
+
+impl Store {
+    /// The renewal of a lock that a request holds.
+    pub(super) fn lock_renewal(&self) -> Renewal {
+        let every = self.renew_every.unwrap_or(self.lease / 3);
+        Renewal { every, timeout: self.renew_timeout.unwrap_or(self.lease.saturating_sub(every)) }
+    }
+
+    /// The renewal of the lock of a database's leader.
+    pub(super) fn leader_renewal(&self) -> Renewal {
+        let default = LEADER_RENEWAL.min(self.lease / 3);
+        Renewal { every: self.renew_every.unwrap_or(default), timeout: self.renew_timeout.unwrap_or(default) }
+    }
 }
 
 /// How the clients of a store choose among its members.
@@ -93,6 +128,8 @@ impl Default for Store {
             at_follower,
             timeout: SimDuration::from_secs(7),
             lease: SimDuration::from_secs(60),
+            renew_every: None,
+            renew_timeout: None,
             check: false,
             blocking_sync: true,
             retry_writes: false,
@@ -130,6 +167,16 @@ impl Settings for Store {
     fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.timeout < TIMEOUT_MIN, "timeout", "must be at least {TIMEOUT_MIN}");
         refuse!(self.lease < LEASE_MIN, "lease", "must be at least {LEASE_MIN}");
+
+        let Renewal { every, timeout } = self.leader_renewal();
+        refuse!(every < RENEWAL_MIN, "renew_every", "must be at least {RENEWAL_MIN}");
+        refuse!(timeout < RENEWAL_MIN, "renew_timeout", "must be at least {RENEWAL_MIN}");
+        refuse!(
+            every >= self.lease.saturating_sub(timeout),
+            "lease",
+            "must be longer than `renew_every` ({every}) and `renew_timeout` ({timeout}) together"
+        );
+
         self.snapshots.iter().try_for_each(Snapshots::validate).map_err(|error| error.within("snapshots"))
     }
 
@@ -142,8 +189,10 @@ impl Settings for Store {
         let mut changes = vec![
             CandidateChange::new("group.members", more, format!("{more} members")),
             CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
-            CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
         ];
+        if (Store { lease, ..self.clone() }).validate().is_ok() {
+            changes.push(CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")));
+        }
         // Suggest an election timeout of three to six heartbeat intervals, so that one lost heartbeat does not cause an
         // election.
         let least = self.group.raft.heartbeat * 3;

@@ -33,6 +33,18 @@ impl Env<'_, '_> {
         self.servers[self.servers[replica].service].data.is_some()
     }
 
+    /// Records that the leader of a shard has taken or renewed its lock.
+    pub(in crate::component) fn note_lock_renewal(&mut self, leader: ReplicaId) {
+        let (service, shard) = self.shard(leader);
+        self.servers[service].lock_renewals.insert(shard, self.now);
+    }
+
+    /// When the leader of a replica's shard last took or renewed its lock.
+    pub(in crate::component) fn last_lock_renewal(&self, replica: ReplicaId) -> Time {
+        let (service, shard) = self.shard(replica);
+        self.servers[service].lock_renewals.get(&shard).copied().unwrap_or(Time::ZERO)
+    }
+
     pub(in crate::component) fn pod_of(&self, replica: ReplicaId) -> Option<PodId> {
         self.servers[replica].pod
     }

@@ -6,9 +6,6 @@ use crate::scenario::quantities::{bytes, given};
 use crate::scenario::span;
 use crate::system::{Engine, Failover, Persistence, Sentinel, Topology};
 
-/// Patroni raises a shorter `ttl` to this value.
-const LEASE_SECONDS_MIN: f64 = 20.0;
-
 impl Plan<'_> {
     /// The `failover` field of the store's `Leader`, followed by the fields that depend on it.
     pub(super) fn failover(&self, layout: Layout) -> Vec<Entry> {
@@ -43,12 +40,29 @@ impl Plan<'_> {
 
     /// The `Store` component in which Patroni holds its leader lock.
     pub(super) fn lease_store(&self) -> Option<Entry> {
-        let lease =
-            setting("lease", self.store.failover.lease_seconds.as_ref()?, |time| span(time.max(LEASE_SECONDS_MIN)));
+        let timers = patroni_timers(&self.store.failover)?;
         let comment = "Stands for the etcd, Consul or Kubernetes API in which Patroni holds its lock.".to_owned();
-        let store = entry(self.lease.as_ref()?, fields("Store", vec![lease]));
+        let store = entry(self.lease.as_ref()?, fields("Store", timers));
         Some(store.origin(&self.store.topology.origin).comments([comment]))
     }
+}
+
+/// Patroni's timers, adjusted as `_validate_and_adjust_timeouts` in its config.py does: each has a minimum, and
+/// `loop_wait` and twice `retry_timeout` must fit into `ttl`.
+fn patroni_timers(settings: &Failover) -> Option<Vec<Entry>> {
+    let (ttl, loop_wait) = (settings.lease_seconds.as_ref()?, settings.loop_wait_seconds.as_ref()?);
+    let retry_timeout = settings.retry_timeout_seconds.as_ref()?;
+
+    let lease = ttl.value.max(20.0);
+    let timeout = retry_timeout.value.clamp(3.0, ((lease - 1.0) / 2.0).floor());
+    let every = if timeout < retry_timeout.value { 1.0 } else { loop_wait.value.clamp(1.0, lease - 2.0 * timeout) };
+
+    let default = (lease / 3.0).min(10.0);
+    Some(vec![
+        setting("lease", ttl, |_| span(lease)),
+        setting("renew_every", loop_wait, |_| span(every)).implied(every == default),
+        setting("renew_timeout", retry_timeout, |_| span(timeout)).implied(timeout == default),
+    ])
 }
 
 fn sentinel(sentinel: &Sentinel) -> Entry {

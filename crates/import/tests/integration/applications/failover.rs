@@ -176,6 +176,25 @@ fn patroni_gets_a_lease_from_its_file_its_variables_or_its_image() {
 }
 
 #[test]
+fn patroni_timers_are_adjusted_as_patroni_adjusts_them() {
+    for (timers, every, timeout) in [
+        ("ttl: 20, loop_wait: 5, retry_timeout: 4", "5s", "4s"),
+        ("ttl: 25, retry_timeout: 9", "7s", "9s"),
+        ("ttl: 20", "1s", "9s"),
+        ("ttl: 40, loop_wait: 0, retry_timeout: 1", "1s", "3s"),
+    ] {
+        let resource = format!(
+            "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {{name: store}}
+spec: {{numberOfInstances: 2, patroni: {{{timers}}}}}\n"
+        );
+        let imported = import(&[("store.yaml", &resource)]);
+
+        assert_eq!(shown(&imported, "components.store-lease.renew_every"), format!("{every:?}"), "{timers}");
+        assert_eq!(shown(&imported, "components.store-lease.renew_timeout"), format!("{timeout:?}"), "{timers}");
+    }
+}
+
+#[test]
 fn zalando_resource_gets_a_lease_that_replaces_a_crashed_leader() {
     let resource = "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {name: store}
 spec: {numberOfInstances: 2, patroni: {ttl: 25, maximum_lag_on_failover: 4194304}}\n";

@@ -67,9 +67,6 @@ impl Promote for ElectedByStore {
 /// Patroni's default `maximum_lag_on_failover`.
 const MAXIMUM_LAG: Bytes = Bytes::new(1 << 20);
 
-/// How often the leader publishes its log position: Patroni's default `loop_wait`.
-const PUBLISH_EVERY: SimDuration = SimDuration::from_secs(10);
-
 /// The state of Patroni's leader race, in which the replicas compete for the lock after the leader's term ends.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderRace {
@@ -80,14 +77,9 @@ pub(crate) struct LeaderRace {
 }
 
 impl LeaderRace {
-    /// Starts a race when the leader's term ends, `rounds` of its loop after it last published its position.
-    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, rounds: f64) -> LeaderRace {
-        let age = PUBLISH_EVERY.scale(rounds);
-        LeaderRace {
-            maximum_lag: maximum_lag.unwrap_or(MAXIMUM_LAG),
-            published_at: Time::from_nanos(now.as_nanos().saturating_sub(age.as_nanos())),
-            offers: BTreeMap::new(),
-        }
+    /// Starts a race when the term of a leader ends that last published its position at `published_at`.
+    pub(crate) fn new(maximum_lag: Option<Bytes>, published_at: Time) -> LeaderRace {
+        LeaderRace { maximum_lag: maximum_lag.unwrap_or(MAXIMUM_LAG), published_at, offers: BTreeMap::new() }
     }
 
     /// The largest replication lag with which a replica may take the leader lock.

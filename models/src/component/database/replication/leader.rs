@@ -47,8 +47,8 @@ pub struct Leader {
     /// Failover strategy, used when the leader fails. Default: `After("30s")`.
     pub failover: Failover,
     /// With `Lease` failover, the largest lag at which a follower is promoted. Each write counts as `record_size`. The
-    /// lag is measured against the position that the leader publishes every 10s, so later writes can be lost too. If
-    /// all followers lag by more, the shard waits for its leader to return. Default: 1MiB.
+    /// lag is measured against the leader's position at its last renewal of the lock, so later writes can be lost too.
+    /// If all followers lag by more, the shard waits for its leader to return. Default: 1MiB.
     /// Upstream: Patroni 4.1 `maximum_lag_on_failover`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maximum_lag_on_failover: Option<Bytes>,

@@ -1,7 +1,7 @@
 //! Chooses a successor for the leader, and promotes it.
 
 use gameday_algorithms::outcome::Outcome;
-use sim_core::{Bytes, Draw, SimDuration, Time};
+use sim_core::{Bytes, SimDuration, Time};
 
 use super::{SingleLeader, former_leaders};
 use crate::component::Env;
@@ -110,7 +110,7 @@ impl SingleLeader {
             // The leader releases its lock, and the followers race for it.
             if let Some(leader) = leader {
                 let maximum_lag = self.settings.maximum_lag_on_failover;
-                self.race = Some(LeaderRace::new(env.now, maximum_lag, 0.0));
+                self.race = Some(LeaderRace::new(maximum_lag, env.now));
                 env.step_down(leader.replica);
             }
             return;
@@ -195,7 +195,7 @@ impl SingleLeader {
     /// Handles the end of the leader's lock. A leader that runs notices it and closes its connections. A paused one
     /// does not, and nor does one that is never fenced.
     pub(super) fn lose_lock(&mut self, env: &mut Env<'_, '_>, members: &Members) {
-        self.start_race(env.now);
+        self.start_race(env, members);
         if self.preset.fencing == Fencing::Never && !self.has_stepped_down {
             return;
         }
@@ -209,20 +209,12 @@ impl SingleLeader {
     }
 
     /// Starts the race for the leader lock, unless it is under way.
-    fn start_race(&mut self, now: Time) -> &mut LeaderRace {
-        let maximum_lag = self.settings.maximum_lag_on_failover;
-        let state = self.copies.leader().map_or(State::Down, |id| self.copies.state(id));
-
+    fn start_race(&mut self, env: &Env<'_, '_>, members: &Members) -> &mut LeaderRace {
         self.race.get_or_insert_with(|| {
-            // The leader publishes its position when it renews its lock, and at a graceful stop. One that runs steps
-            // down after two failed renewals, and the lock of a paused one expires after three.
-            let rounds = match state {
-                _ if self.is_ending => 0.0,
-                State::Down => self.rng.unit(),
-                State::Frozen => 3.0,
-                State::Up | State::Cut => 2.0,
-            };
-            LeaderRace::new(now, maximum_lag, rounds)
+            // The leader publishes its position when it renews its lock, and at a graceful stop.
+            let member = members.iter().next().filter(|_| !self.is_ending);
+            let published_at = member.map_or(env.now, |(_, member)| env.last_lock_renewal(member.replica));
+            LeaderRace::new(self.settings.maximum_lag_on_failover, published_at)
         })
     }
 
@@ -250,10 +242,10 @@ impl SingleLeader {
                 && members.are_in_touch(env, copy, *other)
         };
         let ahead: Vec<CopyId> = self.copies.ids().filter(is_ahead).collect();
-        let published_at = self.start_race(now).published_at();
+        let published_at = self.start_race(env, members).published_at();
         let lag = missing.saturating_sub(self.copies.written_after(published_at));
         let lag = lag.saturating_mul(record_size.count());
-        let race = self.start_race(now);
+        let race = self.start_race(env, members);
         if let Some(member) = members.get(copy).filter(|_| lag > race.maximum_lag().count()) {
             env.note_declined_failover(member.replica, Bytes::new(lag), race.maximum_lag());
         }
