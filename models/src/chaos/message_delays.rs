@@ -12,7 +12,7 @@ use crate::service::Servers;
 use crate::world::World;
 
 /// The round trip that gives a new connection Linux's first retransmission timeout of 1 s (`TCP_TIMEOUT_INIT`).
-const UNKNOWN_ROUND_TRIP: SimDuration = SimDuration::from_millis(800);
+pub(crate) const UNKNOWN_ROUND_TRIP: SimDuration = SimDuration::from_millis(800);
 
 /// The network at one instant.
 #[derive(Clone, Copy)]

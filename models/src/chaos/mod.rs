@@ -58,7 +58,7 @@ pub use gameday_algorithms::ids::{AlertId, CheckId, FaultId, InjectionId};
 use gameday_algorithms::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
 use gameday_algorithms::support::table::Table;
 pub use injection::Injection;
-pub(crate) use message_delays::MessageDelays;
+pub(crate) use message_delays::{MessageDelays, UNKNOWN_ROUND_TRIP};
 pub(crate) use network_rules::{Fate, Links, Message, Transmission};
 pub use network_rules::{Resend, ResendId};
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, Random, Recur, Times};

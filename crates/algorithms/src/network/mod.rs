@@ -139,6 +139,18 @@ impl Network {
     /// Samples the delay of one message. Returns `None` if all its retransmissions are lost, which the sender detects
     /// after [`Network::transport_timeout`].
     pub fn delay(&self, route: Route, rng: &mut RequestRng) -> Option<SimDuration> {
+        self.delay_with_estimate(route, self.round_trip(route), rng)
+    }
+
+    /// Like [`Network::delay`], for a sender whose retransmissions assume this `round_trip`.
+    #[doc(hidden)]
+    #[inline]
+    pub fn delay_with_estimate(
+        &self,
+        route: Route,
+        round_trip: SimDuration,
+        rng: &mut RequestRng,
+    ) -> Option<SimDuration> {
         let path = self.path(route);
         if path.fixed.is_some() {
             return path.fixed;
@@ -147,7 +159,7 @@ impl Network {
         if self.jitter > 0.0 {
             latency += latency.scale(self.jitter * exponential(rng));
         }
-        Some(latency + transport::retransmission_delay(self.loss, path.mean * 2, rng)?)
+        Some(latency + transport::retransmission_delay(self.loss, round_trip, rng)?)
     }
 
     /// The mean round-trip time.

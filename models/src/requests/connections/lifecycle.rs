@@ -192,7 +192,7 @@ impl Runtime<'_, '_> {
         let Connection { service, to, .. } = self.table()[id];
         let settings = self.requests.connections.route(key.channel).settings;
         let mut rng = self.requests.connections.new_rng(service);
-        let (mut delay, is_rejected) = self.draw_round_trip(key.channel.client, to.replica, &mut rng)?;
+        let (mut delay, is_rejected) = self.draw_round_trip(key.channel.client, to.replica, true, &mut rng)?;
         if self.servers[to.replica].reachability != Reachability::Listening {
             return Some((Handshake::Refused(ConnectError::NotListening), delay));
         }
@@ -203,7 +203,7 @@ impl Runtime<'_, '_> {
             delay = SimDuration::ZERO;
         }
         for _ in 1..settings.round_trips {
-            delay += self.draw_round_trip(key.channel.client, to.replica, &mut rng)?.0;
+            delay += self.draw_round_trip(key.channel.client, to.replica, false, &mut rng)?.0;
         }
         Some((Handshake::Done, delay + settings.connect_time))
     }

@@ -9,7 +9,7 @@ use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration};
 
 use super::registry::Action;
-use crate::chaos::{Fate, Links, Side, Transmission};
+use crate::chaos::{Fate, Links, Side, Transmission, UNKNOWN_ROUND_TRIP};
 use crate::cluster::Cluster;
 use crate::requests::Requests;
 use crate::requests::attribution::Kind;
@@ -109,21 +109,22 @@ impl Runtime<'_, '_> {
     }
 
     /// Draws one round trip of a handshake: its duration, and whether the certificate is rejected. The result is `None`
-    /// if a packet is dropped.
+    /// if a packet is dropped. The first round trip is TCP's, whose packets are repeated only after a second.
     pub(super) fn draw_round_trip(
         &mut self,
         client: Client,
         to: ReplicaId,
+        is_first: bool,
         rng: &mut RequestRng,
     ) -> Option<(SimDuration, bool)> {
         let route = self.network_route(client, to);
         let near = side(client);
         let far = Side::Replica(to);
-        let round_trip = self.network.round_trip(route);
+        let round_trip = if is_first { UNKNOWN_ROUND_TRIP } else { self.network.round_trip(route) };
         let mut total = SimDuration::ZERO;
         let mut is_rejected = false;
         for (from, to, needs_handshake) in [(near, far, true), (far, near, false)] {
-            total += self.network.delay(route, rng)?;
+            total += self.network.delay_with_estimate(route, round_trip, rng)?;
             let seed = RequestRng::new(rng.next_u64());
             let packet = Transmission { needs_handshake, ..Transmission::new(from, to, round_trip, seed) };
             match self.links.fate(self.cx.now, &packet, self.servers, self.cluster) {
