@@ -399,6 +399,12 @@ impl ConsensusGroup {
         }
     }
 
+    /// Whether a fault has taken down a member's machine, which then closes no connections.
+    pub(crate) fn has_lost_power(&self, id: MemberId) -> bool {
+        let mut faults = self.faults.iter().filter(|(_, member, _)| *member == id);
+        faults.any(|(.., fault)| matches!(fault, MemberFault::Silence(loss) if *loss != Loss::Process))
+    }
+
     /// Erases a member's disk. The member stays down until it is replaced.
     fn lose_disk(&mut self, id: MemberId) {
         self.blank = self.blank.with(id);

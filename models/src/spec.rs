@@ -17,6 +17,7 @@ pub use crate::chaos::schedule::nemesis::NemesisSchedule;
 pub use crate::chaos::schedule::{On, Schedule};
 pub use crate::chaos::trigger::{MetricLimit, Trigger};
 pub use crate::cluster::system_status::SystemStatus;
+pub use crate::component::cache::settings::Cache;
 pub use crate::component::database::failover::clients::Clients;
 pub use crate::component::database::failover::fencing::Fencing;
 pub use crate::component::database::failover::kinds::Failover;
@@ -24,12 +25,15 @@ pub use crate::component::database::failover::sentinel::Sentinel;
 pub use crate::component::database::replication::kinds::Replication;
 pub use crate::component::database::replication::leader::Leader;
 pub use crate::component::database::settings::Database;
+pub use crate::component::hosting::settings::{Acks, PartitionReplication};
 pub use crate::component::kinds::Component;
 pub use crate::component::pool::client_side::Pool;
 pub use crate::component::properties::{
     CachedEntries, ComponentLimit, HolderLimit, HostedData, Inference, KeptConnections, MessageBroker, Primary,
     Properties as ComponentProperties, Relief,
 };
+pub use crate::component::queue::settings::Queue;
 pub use crate::component::raft_key_value_store::Store;
+pub use crate::component::stream::settings::Stream;
 pub use crate::requests::workload::funnel::{Funnel, FunnelStep};
 pub use crate::service::discipline::Discipline;

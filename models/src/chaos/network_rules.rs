@@ -23,7 +23,7 @@ use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, MessageDelays, Target};
 use crate::cluster::Cluster;
 use crate::requests::attribution::Kind;
-use crate::requests::call::Origin;
+use crate::requests::call::{ComponentPath, Origin};
 use crate::service::Servers;
 use crate::world::{Event, World};
 
@@ -406,7 +406,7 @@ impl World {
             Origin::Probe(pod, probe) if self.cluster.probes_over_network(pod, probe) => {
                 return self.fate_of_probe(now, message);
             }
-            Origin::Component { component, is_local: false, .. } => self.chaos.hosts.side(component),
+            Origin::Component { component, path: ComponentPath::Remote, .. } => self.chaos.hosts.side(component),
             _ => None,
         };
         let mirror = matches!(call.origin, Origin::Mirror).then_some(Side::Watcher(call.from));

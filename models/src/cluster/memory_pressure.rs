@@ -172,7 +172,8 @@ impl World {
             return sidecar.memory(now.since(own.started()), replica.held());
         }
         let memory = self.servers[replica.service].settings.memory;
-        let used = memory.map_or(0, |memory| memory.used(replica.held().into()).count() + replica.memory_taken());
+        let used =
+            memory.map_or(0, |memory| memory.used(replica.requests_in_memory()).count() + replica.memory_taken());
         Bytes::new(used + self.leaked(pod, now).count())
     }
 }

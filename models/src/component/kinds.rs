@@ -2,10 +2,13 @@
 
 use gameday_algorithms::open_strategies;
 
+use super::cache::settings::Cache;
 use super::database::settings::Database;
 use super::pool::client_side::Pool;
+use super::queue::settings::Queue;
 use super::raft_key_value_store::Store;
-use super::{Batcher, Cache, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Queue, Settings, Stream};
+use super::stream::settings::Stream;
+use super::{Batcher, Gpus, Ledger, Llm, Lock, Mesh, PgBouncer, Settings};
 
 open_strategies! {
     /// A stateful component that requests use, such as a cache, queue, connection pool or database.

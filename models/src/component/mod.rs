@@ -23,6 +23,7 @@ pub mod cache;
 pub mod database;
 mod full_mesh_threads;
 mod harm_metrics;
+pub(crate) mod hosting;
 mod idempotency_ledger;
 pub(crate) mod kinds;
 mod lock;
@@ -120,6 +121,12 @@ pub trait Settings {
     /// Returns the name of the service whose memory holds the component's data, such as the server of a shared cache.
     /// This is for a service whose own endpoints do not use the component.
     fn server(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns the endpoint on whose pods the component runs, if any. It must be the last of [`calls`](Self::calls).
+    #[doc(hidden)]
+    fn host_endpoint(&self) -> Option<&str> {
         None
     }
 
@@ -352,6 +359,14 @@ pub trait ComponentModel: DynClone {
 
     /// Called when a call made with [`Env::call`] ends, with the number given there.
     fn answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
+
+    /// Like [`answered`](Self::answered), for a call to the [pods that host](Settings::host_endpoint) the component.
+    #[doc(hidden)]
+    fn host_answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
+
+    /// Called before the run with the number of pods that [host](Settings::host_endpoint) the component.
+    #[doc(hidden)]
+    fn spread_over(&mut self, _pods: u32) {}
 
     /// Called on each lifecycle event of a replica's process, for the replicas of all services.
     fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _event: ProcessEvent) {}

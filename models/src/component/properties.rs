@@ -18,6 +18,8 @@ pub struct Properties {
     pub cache: Option<CachedEntries>,
     /// Set if the replicas of a service host its records.
     pub data: Option<HostedData>,
+    /// Set if each pod of its host keeps particular partitions. The value is the fewest pods that it needs.
+    pub brokers_min: Option<u32>,
     /// Set if it serves a model on the replicas that use it.
     pub inference: Option<Inference>,
     /// Set if it recognises a repeated operation. The value says whether it also suppresses the repeat.
@@ -76,6 +78,7 @@ impl Default for Properties {
             broker: None,
             cache: None,
             data: None,
+            brokers_min: None,
             inference: None,
             deduplicates: None,
             checks_consistency: None,

@@ -25,7 +25,7 @@ use crate::cluster::Cluster;
 use crate::consensus::ConsensusGroup;
 use crate::requests::Requests;
 use crate::requests::attribution::{DegradedAt, Kind, Mechanism};
-use crate::requests::call::{CallRecord, Origin};
+use crate::requests::call::{CallRecord, ComponentPath, Origin};
 use crate::requests::connections::{Connections, Runtime};
 use crate::service::{Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
@@ -118,22 +118,33 @@ impl<'q> Env<'_, 'q> {
     /// [`ComponentModel::answered`] together with `number`. If the component has a
     /// [location](super::Settings::location), network faults affect the call.
     pub fn call(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
-        self.begin_call(site, Origin::Component { component: self.id, to, number, is_local: false }, user);
+        self.begin_call(site, (None, to), number, ComponentPath::Remote, user);
     }
 
     /// Like [`Env::call`], but network faults do not affect the call. Use it for work that has already reached the
     /// replica, such as the later records of a batch.
     pub fn call_local(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
-        self.begin_call(site, Origin::Component { component: self.id, to, number, is_local: true }, user);
+        self.begin_call(site, (None, to), number, ComponentPath::Local, user);
     }
 
-    fn begin_call(&mut self, site: SiteId, origin: Origin, user: &AccessContext) {
+    fn begin_call(
+        &mut self,
+        site: SiteId,
+        (sender, to): (Option<ReplicaId>, ReplicaId),
+        number: u32,
+        path: ComponentPath,
+        user: &AccessContext,
+    ) {
         let host = self.hosts.get(self.id).filter(|host| host.adds_distance);
-        let from = match origin {
-            Origin::Component { to, is_local: true, .. } if host.is_some() => self.place(to),
-            _ => host.map_or(self.place(user.replica), Host::place),
+        let from = match sender {
+            Some(sender) => self.place(sender),
+            None if path == ComponentPath::Local && host.is_some() => self.place(to),
+            None => host.map_or(self.place(user.replica), Host::place),
         };
+
+        let origin = Origin::Component { component: self.id, to, number, path };
         let call = self.requests.begin(self.cx, || CallRecord {
+            caller: sender.map_or(0, |sender| sender.number() + 1),
             client: user.client,
             key: user.key,
             request: user.request,
@@ -646,6 +657,7 @@ impl World {
         if event == ProcessEvent::Ended {
             let service = self.servers[replica].service;
             self.servers[service].unfenced.remove(&replica);
+            self.forget_outstanding_calls(replica);
         }
         for id in self.components.ids() {
             self.with_component(cx, id, |component, env| component.changed(env, replica, event));

@@ -19,6 +19,13 @@ impl Timer {
         self.0 = at.map(|at| (at, env.after(at.since(env.now), number)));
     }
 
+    /// Like [`set`](Self::set), but keeps a wake-up that is due earlier.
+    pub(super) fn set_if_earlier(&mut self, env: &mut Env<'_, '_>, at: Time, number: u64) {
+        if self.0.is_none_or(|(due, _)| at < due) {
+            self.set(env, Some(at), number);
+        }
+    }
+
     /// Cancels the pending wake-up.
     pub(super) fn stop(&mut self, env: &mut Env<'_, '_>) {
         if let Some((_, handle)) = self.0.take() {

@@ -13,9 +13,9 @@ use crate::spec;
 released_family! {
     /// A stateful component that requests use, such as a cache, queue, connection pool or database.
     Component: Settings => spec::Component {
-        Cache(component::Cache),
-        Queue(component::Queue),
-        Stream(component::Stream),
+        Cache(component::Cache) as converted,
+        Queue(component::Queue) as converted,
+        Stream(component::Stream) as converted,
         Ledger(component::Ledger),
         Lock(component::Lock),
         Pool(Pool) as converted,

@@ -109,11 +109,21 @@ pub(crate) enum Origin {
     Probe(PodId, u8),
     /// A copy whose outcome is discarded, such as shadow traffic for a new version.
     Mirror,
-    /// A component, such as a queue, that calls the replica `to` directly. With `is_local`, the call does not cross the
-    /// network.
-    Component { component: ComponentId, to: ReplicaId, number: u32, is_local: bool },
+    /// A component, such as a queue, that calls the replica `to` directly.
+    Component { component: ComponentId, to: ReplicaId, number: u32, path: ComponentPath },
     /// A policy layer of another call, which sent this one as a parallel attempt.
     Fork(CallId, u8),
+}
+
+/// The way that the call of a component takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ComponentPath {
+    /// From the component's servers, or from the pod that hosts it.
+    Remote,
+    /// The call does not cross the network.
+    Local,
+    /// From a client's replica to a pod that hosts the component.
+    ToHost,
 }
 
 /// A policy's state for one call, and its pending timer.
@@ -598,10 +608,16 @@ impl World {
         });
         match origin {
             Origin::Probe(..) | Origin::Mirror | Origin::Fork(..) => {}
+            Origin::Component { component, number, path: ComponentPath::ToHost, .. } => {
+                self.with_component(cx, component, |component, env| component.host_answered(env, number, outcome));
+            }
             Origin::Component { component, number, .. } => {
                 self.with_component(cx, component, |component, env| component.answered(env, number, outcome));
             }
-            Origin::Task(task, step) => self.agenda.push_back(Due::Joined(task, step, site, (outcome, confidence))),
+            Origin::Task(task, step) => {
+                self.end_outstanding_call(id);
+                self.agenda.push_back(Due::Joined(task, step, site, (outcome, confidence)));
+            }
             Origin::Workload(workload) => {
                 if self.chaos.is_watched() {
                     self.chaos.watch(workload, outcome, latency);
@@ -653,8 +669,8 @@ impl CallRecord {
 
     /// The replica that receives this call, if the call delivers a message of a queue or stream.
     pub(crate) fn consumer(&self, components: &Table<ComponentId, Box<dyn ComponentModel>>) -> Option<ReplicaId> {
-        let Origin::Component { component, to, .. } = self.origin else { return None };
-        components[component].delivers_messages().then_some(to)
+        let Origin::Component { component, to, path, .. } = self.origin else { return None };
+        (path != ComponentPath::ToHost && components[component].delivers_messages()).then_some(to)
     }
 
     /// Returns the random seed of the current attempt. If the attempt is a retry or hedge, also reports that to
@@ -775,14 +791,15 @@ impl Requests {
     }
 
     /// Returns the caller as one end of a network link. Returns `None` for probes, mirrored calls and calls by
-    /// components, or if the calling task has ended.
+    /// components that no replica sends, or if the calling task has ended.
     pub(crate) fn side_of(&self, id: CallId) -> Option<Side> {
         let call = &self.calls[id];
         match call.origin {
             Origin::Workload(workload) => Some(Side::Client(workload, call.from.region)),
             Origin::Task(task, _) => self.tasks.get(task).map(|task| Side::Replica(task.replica())),
             Origin::Fork(call, _) => self.side_of(call),
-            Origin::Probe(..) | Origin::Mirror | Origin::Component { .. } => None,
+            Origin::Component { .. } => call.caller.checked_sub(1).map(|number| Side::Replica(ReplicaId(number))),
+            Origin::Probe(..) | Origin::Mirror => None,
         }
     }
 }

@@ -64,6 +64,7 @@ pub(crate) struct Requests {
     failures: BTreeMap<(SiteId, Cause), u64>,
     is_degraded: bool,
     begun_at_last_sample: u64,
+    outstanding: task::outstanding_calls::OutstandingCalls,
     /// The statuses and transport errors of attempts that are failing.
     pub(crate) details: Details,
     /// The history of why replicas were not serving traffic.
@@ -146,6 +147,7 @@ impl Requests {
             tried: Lists::default(),
             effects: Vec::new(),
             forks: BTreeMap::new(),
+            outstanding: Default::default(),
             cancelled: BTreeSet::new(),
             abandoned: BTreeMap::new(),
             begun: 0,

@@ -5,6 +5,7 @@ mod completion;
 mod components;
 mod cpu;
 mod fast_path;
+pub(super) mod outstanding_calls;
 mod responses;
 mod steps;
 mod waiting_request;

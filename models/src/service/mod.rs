@@ -341,6 +341,8 @@ pub(crate) struct Replica {
     pub(crate) pod: Option<PodId>,
     /// The number of open connections that count towards this replica's connection limit.
     pub(crate) connected: u32,
+    /// The number of requests that have responded, and whose calls still hold their memory.
+    pub(crate) retained: u32,
     /// The bytes of memory that this replica's process has leaked.
     pub(crate) leaked: u64,
     /// The load shedding state of each priority's queue.
@@ -373,6 +375,7 @@ impl Replica {
             pod: None,
             held_max: common.requests_max(0, 0),
             connected: 0,
+            retained: 0,
             leaked: 0,
             busy: 0,
             wait_queue,
@@ -433,7 +436,9 @@ impl Replica {
     /// Recomputes the request limit from leaked memory, memory taken by faults, and open connections.
     pub(crate) fn update_request_limit(&mut self, common: &ServiceSettings) {
         let taken = self.leaked.saturating_add(self.memory_taken());
-        self.held_max = common.requests_max(taken, self.connected);
+        let retained =
+            common.memory.map_or(0, |memory| memory.per_request.count().saturating_mul(self.retained.into()));
+        self.held_max = common.requests_max(taken.saturating_add(retained), self.connected);
     }
 
     /// Whether this replica's requests can take the fast path, which requires it to be healthy, warmed up and running
@@ -467,6 +472,10 @@ impl Replica {
         self.busy + self.wait_queue.len() as u32
     }
 
+    pub(crate) fn requests_in_memory(&self) -> u64 {
+        u64::from(self.held()) + u64::from(self.retained)
+    }
+
     /// Returns the replica's mean CPU utilisation since the previous call, as a fraction of its cores or its CPU limit,
     /// whichever is lower.
     pub(crate) fn scrape_cpu(&mut self, cpu_time: u128, every: SimDuration, limit: Option<Cores>) -> f64 {
@@ -480,11 +489,11 @@ impl Replica {
     /// Like [`scrape_memory`](Self::scrape_memory), but with the memory that has leaked.
     pub(crate) fn memory_share(&self, common: &ServiceSettings) -> f64 {
         let taken = self.leaked.saturating_add(self.memory_taken());
-        common.memory.map_or(0.0, |memory| memory.share(u64::from(self.held()), taken))
+        common.memory.map_or(0.0, |memory| memory.share(self.requests_in_memory(), taken))
     }
 
     /// Returns the fraction of the replica's memory limit that is in use, or 0 if the service has no memory settings.
     pub(crate) fn scrape_memory(&self, common: &ServiceSettings) -> f64 {
-        common.memory.map_or(0.0, |memory| memory.share(u64::from(self.held()), self.memory_taken()))
+        common.memory.map_or(0.0, |memory| memory.share(self.requests_in_memory(), self.memory_taken()))
     }
 }

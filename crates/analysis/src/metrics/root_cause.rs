@@ -42,6 +42,7 @@ mod cpu;
 mod evidence;
 mod failed_checks;
 mod failed_or_slow_calls;
+mod hosts;
 mod hot_spots;
 mod imbalance;
 mod load;

@@ -47,8 +47,9 @@ fn a_cache_is_empty_after_a_crash_or_a_flush() {
     assert_eq!(misses("Cache(entries: 100)", r#"Flush("it")"#), 100.0);
     assert_eq!(misses("Cache(entries: 100)", "Crash()"), 100.0);
     assert_eq!(misses("Cache(entries: 100, shared: true)", "Crash()"), 0.0);
-    assert_eq!(misses("Cache(entries: 100, warm: 100)", "Crash()"), 0.0);
-    assert_eq!(misses("Cache(entries: 100, warm: 60)", r#"Flush("it")"#), 40.0);
+    // Warming takes time, so requests miss some of its keys too.
+    assert!((1.0..100.0).contains(&misses("Cache(entries: 100, warm: 100)", "Crash()")));
+    assert!((41.0..100.0).contains(&misses("Cache(entries: 100, warm: 60)", r#"Flush("it")"#)));
 }
 
 #[test]

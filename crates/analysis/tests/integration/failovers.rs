@@ -3,7 +3,7 @@
 use sim_core::harm::Harm;
 use sim_core::results::Results;
 
-use crate::helpers::{errors_with, near, run_with, value};
+use crate::helpers::{causes_of, errors_with, near, run_with, value};
 
 /// A client sends 100 writes per second to Redis with Sentinel, and waits up to 30 s for each.
 const REDIS: &str = r#"Scenario(
@@ -47,8 +47,7 @@ fn failed(results: &Results) -> f64 {
 
 /// The claims of the causes of the lost writes, from the symptom to the root.
 fn causes_of_loss(results: &Results) -> String {
-    let incident = results.troubles.iter().find(|incident| incident.harm() == Harm::LostWrites).unwrap();
-    Vec::from_iter(incident.why.chain.iter().map(|cause| cause.claim.as_str())).join("; ")
+    causes_of(results, Harm::LostWrites)
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use sim_core::harm::Harm;
 use sim_core::results::Results;
 
 /// Runs a scenario's text.
@@ -25,6 +26,12 @@ pub(crate) fn near(found: f64, expected: f64, tolerance: f64) {
 pub(crate) fn run_with(text: &str, overrides: &[&str]) -> Results {
     let overrides = Vec::from_iter(overrides.iter().map(|text| (*text).to_owned()));
     run(Source::new("test.ron", text).set_all(&overrides).unwrap().text().to_owned())
+}
+
+/// The claims of the causes of the first incident with this harm, from the symptom to the root.
+pub(crate) fn causes_of(results: &Results, harm: Harm) -> String {
+    let incident = results.troubles.iter().find(|incident| incident.harm() == harm).expect("there is such an incident");
+    Vec::from_iter(incident.why.chain.iter().map(|cause| cause.claim.as_str())).join("; ")
 }
 
 /// The errors of a scenario's text with one override.

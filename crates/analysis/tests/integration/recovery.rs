@@ -14,7 +14,7 @@ const DATABASE: &str =
     r#"Call(to: "back/write", policies: [Timeout("2s")]), Call(to: "back/read", policies: [Timeout("2s")])"#;
 
 /// Each component, and the steps with which `front` uses it.
-const COMPONENTS: [(&str, &str); 19] = [
+const COMPONENTS: [(&str, &str); 22] = [
     (
         r#"Database(replication: Leader(reads: Any, failover: Sentinel(down_after: "5s", failover_timeout: "10s")))"#,
         DATABASE,
@@ -37,6 +37,9 @@ const COMPONENTS: [(&str, &str); 19] = [
     (r#"Cache(entries: 100, ttl: "1min", shared: true)"#, AROUND),
     (r#"Queue(to: "back/get", prefetch: 4)"#, USE),
     (r#"Stream(to: "back/get", partitions: 6)"#, USE),
+    (r#"Cache(entries: 100, ttl: "1min", shared: true, warm: 20, host: "back")"#, AROUND),
+    (r#"Queue(to: "worker", prefetch: 4, queue_type: Quorum, max_deliveries: None, host: "back")"#, USE),
+    (r#"Stream(to: "worker", partitions: 6, host: "back", replication: (factor: 3, min_in_sync: 2))"#, USE),
     ("Ledger()", AROUND),
     ("Lock(holders: 4)", AROUND),
     (r#"Pool(to: "back")"#, AROUND),
@@ -73,6 +76,10 @@ fn scenario((component, steps): (&str, &str), fault: &str) -> String {
     } else {
         r#""get": [Work("1ms")]"#
     };
+    let [stateful, worker] = match component.contains("worker") {
+        true => ["stateful: (),", r#""worker": (workers: 200, endpoints: { "get": [Work("1ms")] }),"#],
+        false => ["", ""],
+    };
 
     format!(
         r#"Scenario(
@@ -80,7 +87,8 @@ fn scenario((component, steps): (&str, &str), fault: &str) -> String {
             components: {{ "it": {component}, {others} }},
             services: {{
                 "front": (replicas: 2, workers: 200, cores: 2, endpoints: {{ "get": [Work("1ms"), {steps}] }}),
-                "back": (replicas: 6, workers: 200, cores: 2, endpoints: {{ {endpoints} }}),
+                "back": (replicas: 6, workers: 200, cores: 2, {stateful} endpoints: {{ {endpoints} }}),
+                {worker}
             }},
             workloads: {{ "users": (to: "front", rate: "10/s", keys: Uniform(keys: 50), policies: [Timeout("5s")]) }},
             faults: [{fault}],

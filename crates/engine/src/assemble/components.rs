@@ -48,6 +48,9 @@ impl Assembly<'_> {
                     model.prepare_for(operation as u8);
                 }
             }
+            if let Some((host, _)) = component.host_endpoint().and_then(|to| scenario.resolve(to)) {
+                model.spread_over(scenario.services[host].replica_count());
+            }
             world.add_component(model);
 
             let connections = component.properties().connections;

@@ -34,10 +34,14 @@ impl Check<'_> {
                         "a {} cannot call a database service: it may select a replica without the data",
                         component.name()
                     );
-                    let help = "point it at a consumer service that calls the database";
+                    let help = match field {
+                        "host" => "give it a service of its own",
+                        _ => "point it at a consumer service that calls the database",
+                    };
                     self.advise(Code::InvalidValue, path, message, help);
                 }
             }
+            self.brokers(&format!("{path}.host"), component);
             if component.divides(1).is_some() {
                 self.database(&path, name, component, &hosts);
             }
@@ -63,6 +67,27 @@ impl Check<'_> {
                 self.advise(Code::InvalidValue, path, message, help);
             }
         }
+    }
+
+    /// Checks that the service which hosts a stream or a queue has fixed pods, and enough of them.
+    fn brokers(&mut self, path: &str, component: &Component) {
+        let scenario = self.scenario;
+        let host = component.host_endpoint().and_then(|to| scenario.services.get_key_value(split_reference(to).0));
+        let Some(((name, service), least)) = host.zip(component.properties().brokers_min) else { return };
+
+        let (problem, help) = if service.stateful.is_none() {
+            ("has no numbered pods, so no pod could keep its partitions".to_owned(), "give it `stateful: ()`")
+        } else if scenario.is_scaled(service) {
+            ("is scaled, but partitions do not move to other pods".to_owned(), "give it a fixed number of `replicas`")
+        } else if scenario.regions_with(service).len() > 1 {
+            ("runs in several regions, but the brokers must be one StatefulSet".to_owned(), "give it one of `regions`")
+        } else if service.replica_count() < least {
+            let problem = format!("needs at least {least} pods, one for each replica of a partition");
+            (problem, "raise its `replicas`, or lower `replication.factor`")
+        } else {
+            return;
+        };
+        self.advise(Code::InvalidValue, path, format!("the host {name:?} {problem}"), help);
     }
 
     /// Checks the `Gpus` component that a model's `on` field names.

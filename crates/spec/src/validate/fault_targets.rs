@@ -7,7 +7,7 @@ use models::spec::MemberChoice;
 use sim_core::Ratio;
 
 use super::Check;
-use crate::schema::{Target, sizes_max};
+use crate::schema::{Target, sizes_max, split_reference};
 use crate::text::{Code, key};
 
 impl Check<'_> {
@@ -93,6 +93,11 @@ impl Check<'_> {
     fn targeted_component(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             Some(component) if component.location().is_some() => {}
+            Some(component) if let Some(host) = component.host_endpoint() => {
+                let host = split_reference(host).0;
+                let help = format!("target those pods, as in `(service: {host:?}, pod: 0)`");
+                self.advise(Code::InvalidValue, path, format!("{name:?} runs on the pods of {host:?}"), help);
+            }
             Some(component) if component.group().is_none() => {
                 let message =
                     format!("{name:?} is a {} without servers of its own, so no fault can target it", component.name());
@@ -163,10 +168,17 @@ impl Check<'_> {
     }
 
     /// If a network fault's `from` and `to` are the same service, checks that the service has traffic to itself. It
-    /// must either call itself or replicate a database.
+    /// must call itself, or replicate a database, a stream or a queue.
     pub(super) fn calls_itself(&mut self, path: &str, from: &str, to: &str) {
         let keeps_data = self.scenario.services.get(from).is_some_and(|service| self.scenario.keeps_data(service));
-        if from == to && !keeps_data && !super::dependency_cycles::calls_between(self.scenario, from, to) {
+        let mut logs = self.scenario.components.values().filter(|log| log.properties().brokers_min.is_some());
+        let has_brokers = logs.any(|log| log.host_endpoint().is_some_and(|host| split_reference(host).0 == from));
+
+        if from == to
+            && !keeps_data
+            && !has_brokers
+            && !super::dependency_cycles::calls_between(self.scenario, from, to)
+        {
             let message = format!("{from:?} never calls itself, so no traffic matches");
             let help = "put the caller in `from`, or the called service in `target`";
             self.advise(Code::InvalidValue, format!("{path}.service"), message, help);

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::{SimDuration, Time};
 
-use super::Cache;
-use super::entries::{Entries, EntryId, EntryState};
+use super::entries::{Entries, EntryId, EntryState, List};
 use super::evict::{Evict, IncomingEntry};
+use super::settings::Cache;
 
 /// The result of a cache lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,13 +81,13 @@ pub struct Store {
 
 impl Store {
     /// Creates an empty cache from validated settings.
-    pub fn new(settings: &Cache) -> Store {
+    pub(crate) fn of(settings: &Cache) -> Store {
         let (capacity, entries) = settings.capacity();
-        Store::with_policy(settings, settings.eviction.build(capacity, entries))
+        Store::evicting_by(settings, settings.eviction.build(capacity, entries))
     }
 
     /// Creates an empty cache with a custom eviction policy. A flush reverts to the policy in `settings`.
-    pub fn with_policy(settings: &Cache, policy: Box<dyn Evict>) -> Store {
+    pub(crate) fn evicting_by(settings: &Cache, policy: Box<dyn Evict>) -> Store {
         Store {
             settings: settings.clone(),
             entries: Entries::new(settings.capacity().0),
@@ -181,7 +181,7 @@ impl Store {
 
     /// Removes all entries. Fetches in flight and their waiting requests are unaffected.
     pub fn flush(&mut self) {
-        let empty = Store::new(&self.settings);
+        let empty = Store::of(&self.settings);
         (self.entries, self.policy, self.expiring) = (empty.entries, empty.policy, empty.expiring);
     }
 
@@ -261,6 +261,22 @@ impl Store {
             self.policy.leaves(&self.entries, id);
             self.entries.remove(id);
         }
+    }
+
+    /// Removes the entries whose key satisfies `is_lost`.
+    pub(super) fn remove_all(&mut self, is_lost: impl Fn(u64) -> bool) {
+        let entries = &self.entries;
+        let lists = (0..List::COUNT).map(|number| entries.back(List::held(number)));
+        let all = lists.flat_map(|last| std::iter::successors(last, |id| entries.ahead(*id)));
+        let lost: Vec<u64> = all.map(|id| entries.key(id)).filter(|key| is_lost(*key)).collect();
+        for key in lost {
+            self.remove(key);
+        }
+    }
+
+    /// Whether the key has an entry that has not expired.
+    pub(super) fn has_fresh(&self, now: Time, key: u64) -> bool {
+        self.entry(key).is_some_and(|id| now < self.entries.expires_at(id))
     }
 
     /// Returns the total size of the cached entries.

@@ -239,7 +239,7 @@ impl ShardReplicas {
     }
 
     /// Creates a shard whose followers apply writes only through [`ShardReplicas::apply`].
-    pub(super) fn with_manual_apply(following: LogReplicationSettings) -> ShardReplicas {
+    pub(in crate::component) fn with_manual_apply(following: LogReplicationSettings) -> ShardReplicas {
         ShardReplicas { apply: None, ..ShardReplicas::new(following) }
     }
 
@@ -252,7 +252,7 @@ impl ShardReplicas {
     }
 
     /// Records that a follower has applied the next `writes` that it has received.
-    pub(super) fn apply(&mut self, now: Time, id: CopyId, writes: u64) {
+    pub(in crate::component) fn apply(&mut self, now: Time, id: CopyId, writes: u64) {
         let Some(copy) = &mut self.copies[id.index()] else { return };
         let first = copy.pending.partition_point(|(_, applied)| *applied < Time::MAX);
         for (received, applied) in copy.pending.range_mut(first..).take(writes as usize) {
@@ -263,7 +263,7 @@ impl ShardReplicas {
     }
 
     /// Stops sending writes to a follower until it has a new copy of the shard. It keeps its old data until then.
-    pub(super) fn begin_copy(&mut self, now: Time, id: CopyId) {
+    pub(in crate::component) fn begin_copy(&mut self, now: Time, id: CopyId) {
         if let Some(copy) = &mut self.copies[id.index()] {
             copy.settled = copy.received(now);
             copy.pending.clear();
@@ -271,7 +271,7 @@ impl ShardReplicas {
         }
     }
 
-    pub(super) fn finish_copy(&mut self, now: Time, id: CopyId) {
+    pub(in crate::component) fn finish_copy(&mut self, now: Time, id: CopyId) {
         let last = self.last();
         if let Some(copy) = self.copies[id.index()].as_mut().filter(|copy| copy.synced_at == Time::MAX) {
             copy.settled = last;
@@ -280,7 +280,7 @@ impl ShardReplicas {
     }
 
     /// The position of the last write.
-    pub(super) fn last(&self) -> Position {
+    pub(in crate::component) fn last(&self) -> Position {
         self.settled + self.log.len() as Position
     }
 
@@ -373,7 +373,7 @@ impl ShardReplicas {
     }
 
     /// The number of writes that a follower has not applied. It is zero for the leader.
-    pub(super) fn unapplied(&self, now: Time, id: CopyId) -> u64 {
+    pub(in crate::component) fn unapplied(&self, now: Time, id: CopyId) -> u64 {
         let follower = self.copies[id.index()].as_ref().filter(|_| self.leader != Some(id));
         follower.map_or(0, |copy| self.last().saturating_sub(copy.applied(now)))
     }
@@ -550,7 +550,7 @@ impl ShardReplicas {
 
     /// Discards the writes that a follower will not get without its leader: those that a fault holds up, and all but
     /// the first `buffered` of those that it has yet to apply.
-    pub(super) fn stop_sending(&mut self, now: Time, id: CopyId, buffered: u64) {
+    pub(in crate::component) fn stop_sending(&mut self, now: Time, id: CopyId, buffered: u64) {
         if let Some(copy) = &mut self.copies[id.index()] {
             let last = copy.received(now + copy.delay).min(copy.applied(now).saturating_add(buffered));
             copy.pending.truncate((last - copy.settled) as usize);
@@ -661,7 +661,7 @@ impl ShardReplicas {
 
     /// Discards a replica's writes after `position`. If it is the leader, its followers discard them too. Returns the
     /// number of acknowledged writes that are lost.
-    pub(super) fn roll_back(&mut self, now: Time, id: CopyId, position: Position) -> u64 {
+    pub(in crate::component) fn roll_back(&mut self, now: Time, id: CopyId, position: Position) -> u64 {
         if self.leader == Some(id) {
             return self.truncate_log(position.min(self.last()));
         }

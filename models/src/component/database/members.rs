@@ -13,9 +13,9 @@ pub struct Member {
     /// The identity of the pod for random choices. The replacement of a StatefulSet's pod has the same.
     pub identity: u64,
     /// Distinguishes successive pods that use the same replica slot.
-    pub(super) pod: Option<PodId>,
+    pub(in crate::component) pod: Option<PodId>,
     /// The pod's number, if it belongs to a StatefulSet.
-    pub(super) ordinal: Option<u32>,
+    pub(in crate::component) ordinal: Option<u32>,
     pub place: Place,
     /// Whether the replica's process is running.
     pub is_up: bool,
@@ -26,7 +26,7 @@ pub struct Member {
 
 impl Member {
     /// The member on a replica that has just started to listen.
-    pub(super) fn new(env: &Env<'_, '_>, replica: ReplicaId) -> Member {
+    pub(in crate::component) fn new(env: &Env<'_, '_>, replica: ReplicaId) -> Member {
         Member {
             replica,
             identity: env.identity(replica),
@@ -39,7 +39,7 @@ impl Member {
     }
 
     /// Whether its pod is terminating or has been deleted.
-    pub(super) fn is_gone(&self, env: &Env<'_, '_>) -> bool {
+    pub(in crate::component) fn is_gone(&self, env: &Env<'_, '_>) -> bool {
         env.is_gone(self.replica, self.identity) || env.pod_of(self.replica) != self.pod
     }
 

@@ -17,7 +17,7 @@ mod copying;
 pub mod failover;
 pub mod leaderless;
 pub mod log_replication;
-mod members;
+pub(super) mod members;
 mod membership;
 pub mod merge;
 pub mod migrations;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use sim_core::{SimDuration, Time};
 
 use super::message_groups::Groups;
-use super::{Overflow, Queue, QueueType};
+use super::settings::{Overflow, Queue, QueueType};
 
 /// The highest priority that a quorum queue treats as normal.
 const NORMAL_PRIORITY_MAX: u8 = 4;
@@ -109,7 +109,7 @@ pub struct Broker {
 
 impl Broker {
     /// Creates an empty queue from validated settings.
-    pub fn new(settings: &Queue) -> Broker {
+    pub(crate) fn of(settings: &Queue) -> Broker {
         Broker {
             settings: settings.clone(),
             published: 0,

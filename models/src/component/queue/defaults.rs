@@ -3,7 +3,8 @@
 use serde::{Deserialize, Deserializer};
 use sim_core::SimDuration;
 
-use super::{Overflow, Publisher, Queue, QueueType, a_second, one};
+use super::Publisher;
+use super::settings::{Overflow, Queue, QueueType, a_second, one};
 use crate::component::Location;
 
 /// RabbitMQ 4's default `delivery-limit` of 20, plus the first delivery.
@@ -39,6 +40,8 @@ struct Written {
     #[serde(default)]
     fifo: bool,
     #[serde(default)]
+    host: Option<String>,
+    #[serde(default)]
     location: Location,
     #[serde(default)]
     publisher: Publisher,
@@ -69,6 +72,7 @@ impl<'de> Deserialize<'de> for Queue {
             single_active_consumer: written.single_active_consumer,
             queue_type: written.queue_type,
             fifo: written.fifo,
+            host: written.host,
             location: written.location,
             publisher: written.publisher,
         })

@@ -28,18 +28,29 @@ use crate::component::{AccessContext, Admission, Env, Kind, Reading};
 #[non_exhaustive]
 pub struct Publisher {
     /// Maximum time that a request waits for the broker. Then it fails, or leaves its message in the `buffer`.
-    /// Default: until TCP gives up, after about 15min. Upstream: the timeout of RabbitMQ's `waitForConfirms`.
+    /// With 0s and a `buffer`, it does not wait. Default: about 15min, or 2min for a stream with a `host`.
+    /// Upstream: the timeout of RabbitMQ's `waitForConfirms`.
     pub timeout: Option<SimDuration>,
     /// Number of messages that each replica keeps in memory after the `timeout`, to send them in the background. They
-    /// are lost if the process exits. Default: 0. Upstream: Kafka `buffer.memory`, in messages.
+    /// are lost if the process exits. With a `host`, every message takes a place until it is acknowledged. Default: 0.
+    /// Upstream: Kafka `buffer.memory`, in messages.
     pub buffer: u32,
     /// Time after which a buffered message is discarded. Default: 2min. Upstream: Kafka `delivery.timeout.ms`.
     pub buffer_ttl: SimDuration,
+    /// How long a request waits for room in a full `buffer` before it fails. Requires a `host`. Default: 0s, as in
+    /// librdkafka. Kafka's Java producer waits for 1min. Upstream: Kafka `max.block.ms`.
+    #[serde(skip_serializing_if = "is_zero")]
+    #[schemars(extend("default" = "0s"))]
+    pub max_block: SimDuration,
+}
+
+fn is_zero(duration: &SimDuration) -> bool {
+    *duration == SimDuration::ZERO
 }
 
 impl Default for Publisher {
     fn default() -> Publisher {
-        Publisher { timeout: None, buffer: 0, buffer_ttl: SimDuration::from_secs(120) }
+        Publisher { timeout: None, buffer: 0, buffer_ttl: SimDuration::from_secs(120), max_block: SimDuration::ZERO }
     }
 }
 
@@ -56,8 +67,17 @@ impl Publisher {
         *self == Publisher::default()
     }
 
-    pub(in crate::component) fn validate(&self) -> Result<(), SettingsError> {
-        refuse!(self.timeout == Some(SimDuration::ZERO), "publisher.timeout", "must be greater than 0s");
+    pub(in crate::component) fn validate(&self, is_hosted: bool) -> Result<(), SettingsError> {
+        refuse!(
+            self.timeout == Some(SimDuration::ZERO) && self.buffer == 0,
+            "publisher.timeout",
+            "must be greater than 0s unless there is a `buffer`"
+        );
+        refuse!(
+            self.max_block > SimDuration::ZERO && (self.buffer == 0 || !is_hosted),
+            "publisher.max_block",
+            "requires a `buffer` and a `host`"
+        );
         refuse!(
             self.buffer > 0 && self.timeout.is_none(),
             "publisher.buffer",

@@ -12,12 +12,15 @@ use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
 use super::publisher::{Outbox, published_at};
-use super::{
-    Act, BUFFERED, Broker, DELAY, DELIVERED, DROPPED, DeadLetterReason, EXPIRED, FLUSHED, GIVEN_UP, PUBLISHED, Queue,
-    REDELIVERED, REFUSED, UNACKNOWLEDGED, WAITING,
+use super::settings::{
+    BUFFERED, DELAY, DELIVERED, DROPPED, EXPIRED, FLUSHED, GIVEN_UP, PUBLISHED, Queue, QueueType, REDELIVERED, REFUSED,
+    UNACKNOWLEDGED, WAITING,
 };
+use super::{Act, Broker, DeadLetterReason};
+use crate::component::hosting::HostedLog;
+use crate::component::hosting::settings::Rules;
 use crate::component::timer::Timer;
-use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
+use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
 
 /// RabbitMQ's default `heartbeat`: it closes a connection that has been silent for this long.
 const HEARTBEAT_TIMEOUT: SimDuration = SimDuration::from_secs(60);
@@ -38,6 +41,10 @@ pub(super) struct Messages {
     site: SiteId,
     broker: Broker,
     outbox: Outbox,
+    /// The broker's nodes and the publishers, if the queue has a `host`. They then replace the outbox.
+    hosted: Option<Box<HostedLog>>,
+    /// The node to which the consumers of a hosted queue are connected.
+    leader: Option<ReplicaId>,
     /// The publisher and time of publication of each message in the broker.
     messages: BTreeMap<u32, (AccessContext, Time)>,
     /// The replica of each connected consumer whose process is running.
@@ -55,12 +62,15 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn new(settings: &Queue, site: SiteId) -> Messages {
+    pub(super) fn new(settings: &Queue, context: &BuildContext) -> Messages {
+        let rules = Rules::of_rabbitmq(settings.queue_type == QueueType::Quorum);
         Messages {
             prefetch: settings.prefetch_limit(),
             is_polled: settings.visibility_timeout.is_some(),
-            site,
-            broker: Broker::new(settings),
+            site: context.sites[0],
+            hosted: settings.host.as_ref().map(|_| HostedLog::new(rules, &settings.publisher, BUFFERED, context)),
+            leader: None,
+            broker: Broker::of(settings),
             outbox: Outbox::new(&settings.publisher, BUFFERED),
             messages: BTreeMap::new(),
             consumers: BTreeMap::new(),
@@ -83,6 +93,78 @@ impl Messages {
         message.is_some()
     }
 
+    /// Lets the nodes of a hosted queue act, and passes on what they have committed and changed.
+    fn with_brokers(&mut self, env: &mut Env<'_, '_>, action: impl FnOnce(&mut HostedLog, &mut Env<'_, '_>)) {
+        let Some(hosted) = &mut self.hosted else { return };
+        action(hosted, env);
+        if hosted.take_change() {
+            let leader = hosted.running_leader(env, 0);
+            // The consumers lose their connections with the former leader, before they find the new one.
+            if std::mem::take(&mut self.leader).is_some_and(|former| Some(former) != leader) {
+                self.update_connections(env);
+            }
+            self.leader = leader;
+            self.update_connections(env);
+        }
+
+        while let Some(record) = self.hosted.as_mut().and_then(|hosted| hosted.take_committed()) {
+            let outcome =
+                if self.publish(env, &record.user, record.published) { Outcome::Ok } else { Outcome::QueueFull };
+            self.hosted.as_mut().expect("the queue is hosted").confirm(env, record.ticket, outcome);
+        }
+    }
+
+    fn is_up(&self, env: &Env<'_, '_>) -> bool {
+        if self.hosted.is_some() { self.leader.is_some() } else { env.is_up() }
+    }
+
+    fn is_reachable(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
+        match self.hosted {
+            Some(_) => self.leader.is_some_and(|leader| env.are_connected(Some(replica), leader)),
+            None => env.is_reachable(replica),
+        }
+    }
+
+    /// Whether the broker gets no heartbeats from a replica.
+    fn is_silent(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
+        env.is_paused(replica) || !self.is_reachable(env, replica)
+    }
+
+    /// Notices the consumers that have fallen silent, and connects those that reach the broker again.
+    fn update_connections(&mut self, env: &mut Env<'_, '_>) {
+        let mut silent = std::mem::take(&mut self.silent);
+        silent.retain(|_, (replica, _)| replica.is_none_or(|replica| self.is_silent(env, replica)));
+        self.silent = silent;
+
+        let changed: Vec<(ReplicaId, Option<u32>)> = self
+            .running
+            .iter()
+            .map(|(replica, consumer)| (*replica, *consumer))
+            .filter(|(replica, consumer)| self.is_silent(env, *replica) == consumer.is_some())
+            .collect();
+        if changed.is_empty() && self.silent.is_empty() {
+            return;
+        }
+        for &(replica, consumer) in &changed {
+            match consumer {
+                Some(consumer) if self.is_polled => self.unsubscribe(consumer),
+                Some(consumer) => {
+                    _ = self.silent.entry(consumer).or_insert((Some(replica), env.now + HEARTBEAT_TIMEOUT))
+                }
+                None => {}
+            }
+        }
+        if !self.is_up(env) {
+            // Expire all heartbeat timeouts now, because a broker that goes down loses its connections at once.
+            self.silent.values_mut().for_each(|(_, until)| *until = env.now);
+        }
+        self.close_silent(env.now);
+        for (replica, _) in changed.into_iter().filter(|(_, consumer)| consumer.is_none()) {
+            self.connect(env.now, replica);
+        }
+        self.act(env);
+    }
+
     fn connect(&mut self, now: Time, replica: ReplicaId) {
         self.connections += 1;
         self.consumers.insert(self.connections, replica);
@@ -101,7 +183,7 @@ impl Messages {
     /// Handles the exit of a consumer's process. RabbitMQ notices at once if the connection is closed, and otherwise
     /// only at the heartbeat timeout.
     fn disconnect(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, consumer: u32) {
-        if self.is_polled || env.is_reachable(replica) && !env.has_vanished(replica) {
+        if self.is_polled || self.is_reachable(env, replica) && !env.has_vanished(replica) {
             return self.unsubscribe(consumer);
         }
         self.consumers.remove(&consumer);
@@ -129,8 +211,13 @@ impl Messages {
                 Act::Deliver { tag, message, consumer, deliveries } => {
                     let (by, _) = self.messages[&message];
                     let seed = by.seed.branch(u64::from(deliveries));
-                    if let Some(replica) = self.consumers.get(&consumer) {
-                        env.call(self.site, *replica, tag, &AccessContext { seed, ..by });
+                    let request = AccessContext { seed, ..by };
+                    match (self.consumers.get(&consumer), self.leader) {
+                        (Some(replica), Some(leader)) => {
+                            env.call_from_host(self.site, (leader, *replica), tag, &request)
+                        }
+                        (Some(replica), None) => env.call(self.site, *replica, tag, &request),
+                        (None, _) => {}
                     }
                     env.emit(DELIVERED, 1);
                     if deliveries > 1 {
@@ -157,8 +244,26 @@ impl Messages {
 
 impl ComponentModel for Messages {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        if let Some(hosted) = &mut self.hosted {
+            return hosted.publish(env, user, 0);
+        }
+
         let since = published_at(env);
         if self.publish(env, user, since) { Admission::PassOver } else { Admission::Fail(Outcome::QueueFull) }
+    }
+
+    fn spread_over(&mut self, pods: u32) {
+        if let Some(hosted) = &mut self.hosted {
+            hosted.spread_over(pods);
+        }
+    }
+
+    fn host_answered(&mut self, env: &mut Env<'_, '_>, call: u32, outcome: Outcome) {
+        self.with_brokers(env, |hosted, env| hosted.answered(env, call, outcome));
+    }
+
+    fn finish_cpu_work(&mut self, env: &mut Env<'_, '_>, id: u32) {
+        self.with_brokers(env, |hosted, env| hosted.continue_fetch(env, id));
     }
 
     fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
@@ -184,6 +289,9 @@ impl ComponentModel for Messages {
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
+        if HostedLog::owns_timer(number) {
+            return self.with_brokers(env, |hosted, env| hosted.wake(env, number));
+        }
         if number == Outbox::WAKE {
             for (user, since) in self.outbox.take_arrived(env) {
                 if !self.publish(env, &user, since) {
@@ -202,6 +310,7 @@ impl ComponentModel for Messages {
         if event == ProcessEvent::Ended {
             self.outbox.lose(env, replica);
         }
+        self.with_brokers(env, |hosted, env| hosted.process_changed(env, replica, event));
         if matches!(event, ProcessEvent::Leaves | ProcessEvent::Ended) {
             match self.running.remove(&replica).flatten().or_else(|| self.leaving.remove(&replica)) {
                 Some(consumer) if event == ProcessEvent::Ended => self.disconnect(env, replica, consumer),
@@ -213,7 +322,7 @@ impl ComponentModel for Messages {
             }
         } else if event == ProcessEvent::Listens && env.is_behind(replica, self.site) {
             self.running.insert(replica, None);
-            if env.is_reachable(replica) {
+            if self.is_reachable(env, replica) {
                 self.connect(env.now, replica);
                 self.act(env);
             }
@@ -222,39 +331,14 @@ impl ComponentModel for Messages {
 
     fn disturbed(&mut self, env: &mut Env<'_, '_>) {
         self.outbox.retry(env);
-        self.silent.retain(|_, (replica, _)| replica.is_none_or(|replica| env.is_silent(replica)));
-        let changed: Vec<(ReplicaId, Option<u32>)> = self
-            .running
-            .iter()
-            .map(|(replica, consumer)| (*replica, *consumer))
-            .filter(|(replica, consumer)| env.is_silent(*replica) == consumer.is_some())
-            .collect();
-        if changed.is_empty() && self.silent.is_empty() {
-            return;
-        }
-        for &(replica, consumer) in &changed {
-            match consumer {
-                Some(consumer) if self.is_polled => self.unsubscribe(consumer),
-                Some(consumer) => {
-                    _ = self.silent.entry(consumer).or_insert((Some(replica), env.now + HEARTBEAT_TIMEOUT))
-                }
-                None => {}
-            }
-        }
-        if !env.is_up() {
-            // Expire all heartbeat timeouts now, because a broker that goes down loses its connections at once.
-            self.silent.values_mut().for_each(|(_, until)| *until = env.now);
-        }
-        self.close_silent(env.now);
-        for (replica, _) in changed.into_iter().filter(|(_, consumer)| consumer.is_none()) {
-            self.connect(env.now, replica);
-        }
-        self.act(env);
+        self.with_brokers(env, HostedLog::review);
+        self.update_connections(env);
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let published = self.messages.values().map(|(_, since)| *since).chain(self.outbox.published());
-        published.map(|since| (DELAY, now.since(since))).collect()
+        let unreadable = self.hosted.iter().flat_map(|hosted| hosted.unreadable());
+        published.chain(unreadable).map(|since| (DELAY, now.since(since))).collect()
     }
 
     fn backlog(&self) -> u64 {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use sim_core::{Draw, Seed, SimDuration, Time};
 
-use super::{Act, Broker, Overflow, Queue, QueueType, Settings};
+use super::{Act, Broker, Overflow, Queue, QueueType};
+use crate::component::Settings;
 
 fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
     let mut queue: Queue = crate::test_settings::read(r#"(to: "")"#).expect("other fields have defaults");

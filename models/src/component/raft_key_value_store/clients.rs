@@ -41,7 +41,7 @@ impl StoreState {
                 usable.min_by_key(|member| (env.travel(from, group.place(*member)), group.is_stalled(*member)))
             }
             MemberBalancing::RoundRobin => {
-                let running = group.ids().filter(|member| group.is_up(*member)).count();
+                let running = group.ids().filter(|member| self.can_use(env, operation, *member)).count();
                 usable.nth(id as usize % running.max(1))
             }
         }
@@ -49,9 +49,14 @@ impl StoreState {
 
     /// Whether the client of an operation believes that it is connected to `member`.
     pub(super) fn can_use(&self, env: &Env<'_, '_>, operation: &Operation, member: MemberId) -> bool {
-        let notices_cuts = self.settings.balancing == MemberBalancing::Nearest;
-        self.group.is_up(member)
-            && (!notices_cuts || env.reaches(operation.client.replica, member, self.group.place(member)))
+        let is_up = self.group.is_up(member);
+        match self.settings.balancing {
+            MemberBalancing::Nearest => {
+                is_up && env.reaches(operation.client.replica, member, self.group.place(member))
+            }
+            // Without keepalive, only a closed connection shows that a member is gone.
+            MemberBalancing::RoundRobin => is_up || self.group.has_lost_power(member),
+        }
     }
 
     /// Whether an operation may be sent again: it is a read, no member has taken it yet, its client retries, or it

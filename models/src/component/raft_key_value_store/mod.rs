@@ -165,6 +165,9 @@ const KINDS: u64 = 8;
 /// How long a client waits before it tries another member after getting no response (etcd's `backoffWaitBetween`).
 const PAUSE: SimDuration = SimDuration::from_millis(25);
 
+/// How often a client retransmits a request to a machine that has lost power, in place of TCP's backoff.
+const RETRANSMISSION: SimDuration = SimDuration::from_secs(1);
+
 /// How often a leader that resumes appends the writes that have waited for it before it learns of its successor, and
 /// so loses them. Two goroutines race for this in etcd, which lost them in two of nine recorded pauses.
 const STALE_APPEND_CHANCE: f64 = 0.25;
@@ -256,6 +259,11 @@ impl StoreState {
         let operation = self.operations.get_mut(&id).expect("the operation is pending");
         let member = operation.member.expect("the operation was sent to a member");
         if !self.group.is_up(member) {
+            if self.can_use(env, &self.operations[&id], member) {
+                // The client retransmits until it times out or the machine returns.
+                env.note_mechanism(Mechanism::PowerlessMember);
+                return self.send_to(env, id, Some(member), RETRANSMISSION);
+            }
             return self.send(env, id, PAUSE);
         }
         operation.stage = Stage::Processing;

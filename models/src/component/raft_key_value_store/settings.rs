@@ -29,7 +29,7 @@ const LEADER_RENEWAL: SimDuration = SimDuration::from_secs(10);
 /// A key-value store replicated with Raft, modelled on etcd 3.4.
 ///
 /// Limitations: a store has unlimited capacity. Value sizes, range queries, transactions and watches are not modelled.
-/// Clients stop using a member as soon as it is down.
+/// With `Nearest` balancing, clients stop using a member as soon as it is down.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Store {
@@ -99,7 +99,8 @@ pub enum MemberBalancing {
     /// The nearest member that the client can reach. Among equally near ones, the first that is not stalled on its disk.
     #[default]
     Nearest,
-    /// Each running member in turn, even across a partition, like an etcd client that has all endpoints and no keepalive.
+    /// Each member in turn, like an etcd client that has all endpoints and no keepalive. It skips a member whose
+    /// process has exited, but not one that is cut off or has lost power.
     RoundRobin,
 }
 

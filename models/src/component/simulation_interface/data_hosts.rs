@@ -1,6 +1,6 @@
 //! What a component can do with the replicas that host its data: use their CPU, and see who reaches them.
 
-use gameday_algorithms::ids::{PodId, ReplicaId, TaskId};
+use gameday_algorithms::ids::{PodId, ReplicaId, SiteId, TaskId};
 use gameday_algorithms::network;
 use gameday_algorithms::place::Place;
 use sim_core::{RequestRng, SimDuration, Time};
@@ -8,7 +8,9 @@ use sim_core::{RequestRng, SimDuration, Time};
 use super::Env;
 use crate::chaos::Side;
 use crate::component::database::failover::clients::Client;
+use crate::component::{AccessContext, Admission};
 use crate::cpu::Job;
+use crate::requests::call::ComponentPath;
 use crate::world::Due;
 
 impl Env<'_, '_> {
@@ -27,6 +29,34 @@ impl Env<'_, '_> {
         self.servers.cpus.start(self.now, cgroup, Job::Component(self.id, id), cpu);
         self.servers.reschedule_and_wake(self.cx, cgroup);
         None
+    }
+
+    /// Sends the operation of `user` from its replica to a pod that hosts the component. The component's
+    /// `host_answered` is then called with `number`.
+    pub(in crate::component) fn call_host(&mut self, site: SiteId, to: ReplicaId, number: u32, user: &AccessContext) {
+        self.begin_call(site, (Some(user.replica), to), number, ComponentPath::ToHost, user);
+    }
+
+    /// Like [`Env::call`], from the first of `ends`, which hosts the component, to the second.
+    pub(in crate::component) fn call_from_host(
+        &mut self,
+        site: SiteId,
+        (from, to): (ReplicaId, ReplicaId),
+        number: u32,
+        user: &AccessContext,
+    ) {
+        self.begin_call(site, (Some(from), to), number, ComponentPath::Remote, user);
+    }
+
+    /// Whether a task has not ended.
+    pub(in crate::component) fn is_running(&self, task: TaskId) -> bool {
+        self.requests.replica(task).is_some()
+    }
+
+    pub(in crate::component) fn resume_if_running(&mut self, task: TaskId, admission: Admission) {
+        if self.is_running(task) {
+            self.resume(task, admission);
+        }
     }
 
     pub(in crate::component) fn hosts_data(&self, replica: ReplicaId) -> bool {

@@ -95,12 +95,6 @@ impl Env<'_, '_> {
         self.is_up() && !is_refused && !self.are_partitioned(client, server)
     }
 
-    /// Whether this component receives no heartbeats from `replica`, because the replica is paused or cannot reach the
-    /// component.
-    pub(in crate::component) fn is_silent(&self, replica: ReplicaId) -> bool {
-        self.is_paused(replica) || !self.is_reachable(replica)
-    }
-
     /// Whether `replica` was lost together with its node, so that its connections were never closed.
     pub(in crate::component) fn has_vanished(&self, replica: ReplicaId) -> bool {
         self.servers[replica].reachability == Reachability::Unreachable

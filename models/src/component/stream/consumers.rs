@@ -13,13 +13,14 @@ use sim_core::{EventHandle, SimDuration, Time};
 use super::batch::{Batch, Record};
 use super::group::{Group, Rules};
 use super::log::Commit;
-use super::topic::Topic;
-use super::{
+use super::settings::{
     BUFFERED, DELAY, EXPELLED, FLUSHED, HANDLED, HANDLED_AGAIN, LAG, LAG_OF_WORST, PUBLISHED, REBALANCES, RETRIED,
     SKIPPED, STOPPED, Stream,
 };
+use super::topic::Topic;
+use crate::component::hosting::{self, HostedLog};
 use crate::component::queue::publisher::{Outbox, published_at};
-use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
+use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
 
 /// The ID of the timer for the consumer group's timeouts. IDs below [`FETCHED`] belong to the partitions' retry timers,
 /// each of which uses its partition's index as its ID.
@@ -38,6 +39,8 @@ pub(super) struct Consumers {
     topic: Topic,
     group: Group,
     outbox: Outbox,
+    /// The brokers and the producers, if the stream has a `host`. They then replace the outbox.
+    hosted: Option<Box<HostedLog>>,
     /// The consumers by member number. Each process gets a new number.
     consumers: BTreeMap<u32, Consumer>,
     last_member: u32,
@@ -66,7 +69,7 @@ struct Consumer {
 }
 
 impl Consumers {
-    pub(super) fn new(settings: &Stream, site: SiteId) -> Consumers {
+    pub(super) fn new(settings: &Stream, context: &BuildContext) -> Consumers {
         let rules = Rules {
             assignor: settings.assignor,
             heartbeat_interval: settings.heartbeat_interval,
@@ -74,9 +77,12 @@ impl Consumers {
             max_poll_interval: settings.max_poll_interval,
             auto_commit_interval: if let Commit::Every(interval) = settings.commit { Some(interval) } else { None },
         };
+        let of_brokers = hosting::settings::Rules::of_kafka(settings.partitions, settings.replication);
+
         Consumers {
             settings: settings.clone(),
-            site,
+            site: context.sites[0],
+            hosted: settings.host.as_ref().map(|_| HostedLog::new(of_brokers, &settings.publisher, BUFFERED, context)),
             topic: Topic::new(settings.partitions, settings.commit),
             group: Group::new(rules, settings.partitions),
             outbox: Outbox::new(&settings.publisher, BUFFERED),
@@ -98,13 +104,40 @@ impl Consumers {
         self.emit_lag(env);
     }
 
+    /// Lets the brokers of a hosted stream act, and passes on what they have committed and changed.
+    fn with_brokers(&mut self, env: &mut Env<'_, '_>, action: impl FnOnce(&mut HostedLog, &mut Env<'_, '_>)) {
+        let Some(hosted) = &mut self.hosted else { return };
+        action(hosted, env);
+        if hosted.take_change() {
+            self.synchronise(env);
+        }
+
+        while let Some(record) = self.hosted.as_mut().and_then(|hosted| hosted.take_committed()) {
+            self.append(env, &record.user, record.published);
+            self.hosted.as_mut().expect("the stream is hosted").confirm(env, record.ticket, Outcome::Ok);
+        }
+    }
+
+    fn is_reachable(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
+        self.hosted.as_ref().map_or_else(|| env.is_reachable(replica), |hosted| hosted.is_within_reach(env, replica))
+    }
+
+    /// Whether the group gets no heartbeats from a replica.
+    fn is_silent(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
+        env.is_paused(replica) || !self.is_reachable(env, replica)
+    }
+
     /// Gives an idle consumer its next batch, if its partitions have records.
     fn poll(&mut self, env: &mut Env<'_, '_>, member: u32) {
         let consumer = self.consumers.get_mut(&member).expect("only running consumers poll");
         if !consumer.batch.is_empty() || consumer.is_leaving {
             return;
         }
-        let is_ready = |&number: &usize| self.topic.is_ready(number) && self.group.reader(number) == Some(member);
+        let is_ready = |&number: &usize| {
+            self.topic.is_ready(number)
+                && self.group.reader(number) == Some(member)
+                && self.hosted.as_ref().is_none_or(|hosted| hosted.source_for(env, number, consumer.replica).is_some())
+        };
         let ready: Vec<usize> = consumer.partitions.iter().copied().filter(is_ready).collect();
         if ready.is_empty() {
             return;
@@ -125,10 +158,15 @@ impl Consumers {
     /// Sends the request for a consumer's batch. Returns whether the batch arrives immediately.
     fn fetch(&mut self, env: &mut Env<'_, '_>, member: u32) -> bool {
         let consumer = self.consumers.get_mut(&member).expect("only running consumers fetch");
-        let first = consumer.batch.partitions().next().and_then(|partition| consumer.batch.next(partition));
-        let by = first.expect("the batch is not empty").by;
+        let partition = consumer.batch.partitions().next().expect("the batch is not empty");
+        let by = consumer.batch.next(partition).expect("the batch has a record of its partition").by;
         let request = AccessContext { replica: consumer.replica, seed: by.seed.branch(env.now.as_nanos()), ..by };
-        let (delay, wake) = env.round_trip(&request).map_or((REQUEST_TIMEOUT, REFETCH), |time| (time, FETCHED));
+        let round_trip = match &self.hosted {
+            Some(hosted) => hosted.fetch_time(env, partition, &request),
+            None => env.round_trip(&request),
+        };
+
+        let (delay, wake) = round_trip.map_or((REQUEST_TIMEOUT, REFETCH), |time| (time, FETCHED));
         consumer.is_fetching = delay > SimDuration::ZERO;
         if consumer.is_fetching {
             env.after(delay, wake + u64::from(member));
@@ -212,7 +250,8 @@ impl Consumers {
 
     /// Notifies the group of the consumers that have stopped or resumed their heartbeats.
     fn update_heartbeats(&mut self, env: &Env<'_, '_>) {
-        let has_changed = |(_, consumer): &(&u32, &Consumer)| env.is_silent(consumer.replica) != consumer.is_silent;
+        let has_changed =
+            |(_, consumer): &(&u32, &Consumer)| self.is_silent(env, consumer.replica) != consumer.is_silent;
         let changed: Vec<u32> = self.consumers.iter().filter(has_changed).map(|(member, _)| *member).collect();
         for member in changed {
             let consumer = self.consumers.get_mut(&member).expect("the member has a consumer");
@@ -245,6 +284,10 @@ impl Consumers {
 
 impl ComponentModel for Consumers {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
+        if let Some(hosted) = &mut self.hosted {
+            return hosted.publish(env, user, self.topic.partition_of(user.key));
+        }
+
         let published = published_at(env);
         self.append(env, user, published);
         Admission::PassOver
@@ -252,6 +295,20 @@ impl ComponentModel for Consumers {
 
     fn has_patient_clients(&self) -> bool {
         true
+    }
+
+    fn spread_over(&mut self, pods: u32) {
+        if let Some(hosted) = &mut self.hosted {
+            hosted.spread_over(pods);
+        }
+    }
+
+    fn host_answered(&mut self, env: &mut Env<'_, '_>, call: u32, outcome: Outcome) {
+        self.with_brokers(env, |hosted, env| hosted.answered(env, call, outcome));
+    }
+
+    fn finish_cpu_work(&mut self, env: &mut Env<'_, '_>, id: u32) {
+        self.with_brokers(env, |hosted, env| hosted.continue_fetch(env, id));
     }
 
     fn unreachable(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> Admission {
@@ -262,7 +319,9 @@ impl ComponentModel for Consumers {
         let (member, partition) = self.calls.remove(&call).expect("each call processes a record");
         // Ignore the result if the consumer's process has exited in the meantime.
         let Some(consumer) = self.consumers.get_mut(&member) else { return };
-        if outcome.is_ok() || self.settings.commit == Commit::Before {
+        let limit = self.settings.max_deliveries.filter(|_| !outcome.is_ok());
+        let gives_up = limit.is_some_and(|limit| self.topic.count_failure(partition, member) >= limit);
+        if outcome.is_ok() || gives_up || self.settings.commit == Commit::Before {
             let (offset, record) = consumer.batch.pop(partition).expect("the record is in the batch");
             if consumer.is_leaving {
                 consumer.batch.discard(partition);
@@ -302,6 +361,7 @@ impl ComponentModel for Consumers {
                     self.append(env, &user, published);
                 }
             }
+            _ if HostedLog::owns_timer(number) => self.with_brokers(env, |hosted, env| hosted.wake(env, number)),
             FETCHED.. => self.resume_fetch(env, (number % FETCHED) as u32, number >= REFETCH),
             partition => {
                 self.topic.resume(partition as usize);
@@ -316,6 +376,7 @@ impl ComponentModel for Consumers {
         if event == ProcessEvent::Ended {
             self.outbox.lose(env, replica);
         }
+        self.with_brokers(env, |hosted, env| hosted.process_changed(env, replica, event));
         if !env.is_behind(replica, self.site) {
             return;
         }
@@ -326,7 +387,7 @@ impl ComponentModel for Consumers {
                 self.last_member += 1;
                 let (partitions, batch) = Default::default();
                 // If the consumer cannot reach the brokers, defer joining the group until it can.
-                let is_silent = !env.is_reachable(replica);
+                let is_silent = !self.is_reachable(env, replica);
                 let consumer =
                     Consumer { replica, partitions, batch, is_leaving: false, is_silent, is_fetching: false };
                 self.consumers.insert(self.last_member, consumer);
@@ -352,13 +413,20 @@ impl ComponentModel for Consumers {
 
     fn disturbed(&mut self, env: &mut Env<'_, '_>) {
         self.outbox.retry(env);
-        if self.consumers.values().any(|consumer| env.is_silent(consumer.replica) != consumer.is_silent) {
+        self.with_brokers(env, HostedLog::review);
+        if self.consumers.values().any(|consumer| self.is_silent(env, consumer.replica) != consumer.is_silent) {
             self.synchronise(env);
         }
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        self.topic.unprocessed().chain(self.outbox.published()).map(|since| (DELAY, now.since(since))).collect()
+        let unreadable = self.hosted.iter().flat_map(|hosted| hosted.unreadable());
+        self.topic
+            .unprocessed()
+            .chain(self.outbox.published())
+            .chain(unreadable)
+            .map(|since| (DELAY, now.since(since)))
+            .collect()
     }
 
     fn backlog(&self) -> u64 {

@@ -6,7 +6,8 @@ use sim_core::{Draw, Seed, SimDuration, Time};
 
 use super::assign::{Assignor, Member, assign};
 use super::group::{Group, Rules};
-use super::{Settings, Stream};
+use super::settings::Stream;
+use crate::component::Settings;
 
 const ASSIGNORS: [Assignor; 4] = [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky, Assignor::CooperativeSticky];
 

@@ -25,17 +25,23 @@ struct Partition {
     member: Option<u32>,
     /// Whether the partition's consumer is waiting to retry a failed record.
     is_backing_off: bool,
+    /// How often its consumer has failed to process the next record.
+    failures: u32,
 }
 
 impl Topic {
     pub(super) fn new(partitions: u32, commit: Commit) -> Topic {
-        let partition = Partition { log: Log::new(commit), member: None, is_backing_off: false };
+        let partition = Partition { log: Log::new(commit), member: None, is_backing_off: false, failures: 0 };
         Topic { commit, partitions: vec![partition; partitions as usize], lags: Lags::new(partitions) }
+    }
+
+    pub(super) fn partition_of(&self, key: u64) -> usize {
+        (hash_words(&[key, PARTITIONS]) % self.partitions.len() as u64) as usize
     }
 
     /// Appends a record to the partition of its key, and returns that partition.
     pub(super) fn append(&mut self, by: &AccessContext, published: Time) -> usize {
-        let number = (hash_words(&[by.key, PARTITIONS]) % self.partitions.len() as u64) as usize;
+        let number = self.partition_of(by.key);
         self.change(number, |log| log.append(Record { by: *by, published, polls: 0 }));
         number
     }
@@ -69,10 +75,24 @@ impl Topic {
     /// Records that `member` has processed the record at `offset`. Returns whether it had been processed before.
     pub(super) fn finish(&mut self, number: usize, offset: u64, member: u32, can_commit: bool) -> bool {
         let is_reader = self.partitions[number].member == Some(member);
+        if is_reader {
+            self.partitions[number].failures = 0;
+        }
         self.change(number, |log| match can_commit {
             true => log.finish(offset, is_reader),
             false => log.finish_without_commit(offset, is_reader),
         })
+    }
+
+    /// Counts a failed attempt at the next record of a partition. Returns the attempts of `member` at that record, or 0
+    /// if the partition is no longer assigned to it.
+    pub(super) fn count_failure(&mut self, number: usize, member: u32) -> u32 {
+        let partition = &mut self.partitions[number];
+        if partition.member != Some(member) {
+            return 0;
+        }
+        partition.failures += 1;
+        partition.failures
     }
 
     /// Pauses a partition after consumer `member` has failed to process a record. Returns false if the partition is no
@@ -116,6 +136,7 @@ impl Topic {
         if before == Some(member) {
             return;
         }
+        self.partitions[number].failures = 0;
         // Commit the previous owner's offset, unless auto-commit is used. Kafka auto-commits when a member rejoins, not
         // when its partitions are revoked (KAFKA-14224).
         if before.is_some() && !matches!(self.commit, Commit::Every(_)) {

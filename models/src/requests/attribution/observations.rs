@@ -45,6 +45,16 @@ pub enum Mechanism {
     LeaderWithoutData(ComponentId),
     /// A `fresh_read` of this database fails, because its replica lacks a write.
     FailedStaleRead(ComponentId),
+    /// A record of this stream or queue cannot be sent, because no running broker leads its partition.
+    OfflinePartition(ComponentId),
+    /// A partition of this stream rejects a record, because it has fewer than `min_in_sync` replicas in sync.
+    TooFewInSync(ComponentId),
+    /// A record of this stream or queue has waited long for a follower.
+    SlowFollower(ComponentId),
+    /// The buffer of a producer of this stream or queue has no room for a record.
+    FullBuffer(ComponentId),
+    /// A replica of this stream that was not in sync becomes a leader, and lacks acknowledged records.
+    UncleanElection(ComponentId),
     /// A member of this store needs another snapshot as soon as it has restored one.
     SnapshotLoop(ComponentId),
     /// The members of this store that have restored a snapshot have caught up with the log, or have stopped.
@@ -53,6 +63,8 @@ pub enum Mechanism {
     LateMessages(ComponentId),
     /// An operation waits at a paused member of this store.
     PausedMember(ComponentId),
+    /// An operation waits for a member of this store whose machine is down.
+    PowerlessMember(ComponentId),
     /// An operation waits at a member of this store that does not know its leader.
     IsolatedMember(ComponentId),
     /// A write to this store is lost with its leader, and its client does not repeat it.

@@ -32,23 +32,28 @@ impl World {
             let Op::Call { sites, .. } = &self.requests.plan.ops[at] else {
                 unreachable!("only call steps make calls")
             };
-            self.call(cx, id, sites[usize::from(arm)], before + u64::from(arm));
+            let call = self.call(cx, id, sites[usize::from(arm)], before + u64::from(arm));
+            if calls > 1 {
+                self.note_outstanding_call(id, call);
+            }
         }
     }
 
     /// Sends a call that the task does not wait for, so it is never a cause of the task's delay or failure.
     #[cold]
     pub(super) fn send_mirror(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u32) {
-        self.call(cx, id, site, u64::from(number));
+        let call = self.call(cx, id, site, u64::from(number));
+        self.note_outstanding_call(id, call);
         self.requests.forget_latest_call(id);
         self.requests.tasks[id].at += 1;
     }
 
     /// Makes one call of a task. `number` is its index among the calls of the endpoint.
     #[inline(never)]
-    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) {
+    fn call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) -> CallId {
         let call = self.begin_call(cx, id, site, number);
         self.agenda.push_back(Due::Call(call));
+        call
     }
 
     #[inline(always)]

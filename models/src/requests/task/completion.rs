@@ -116,6 +116,7 @@ impl World {
         }
         self.abandon_components(cx, id);
         self.return_connection_slot(id);
+        self.retain_memory(id);
         let task = &mut self.requests.tasks[id];
         let call = task.call;
         let attempt = task.attempt;

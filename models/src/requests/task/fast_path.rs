@@ -306,6 +306,7 @@ impl World {
     ) -> Option<(SiteId, u8)> {
         let (&CallRecord { site, confidence, .. }, _) = self.succeed(cx, id, Origin::Task(task, step))?;
         self.requests.calls.remove(id);
+        self.end_outstanding_call(id);
         Some((site, confidence))
     }
 

@@ -35,6 +35,10 @@ impl Analysis<'_> {
 
     /// Extends `chain` with the reason why requests wait for, or are rejected by, the component `id`.
     pub(super) fn explain_component(&self, chain: &mut Chain, id: ComponentId, kind: Kind) {
+        if let Some(site) = self.host_site(id) {
+            return self.explain_host(chain, id, site);
+        }
+
         let is_wait = kind == Kind::Wait;
         if is_wait && (self.explain_lock_queue(chain, id) || self.explain_missing_followers(chain, id))
             || !is_wait && (self.explain_refusals(chain, id) || self.explain_former_primary(chain, id))

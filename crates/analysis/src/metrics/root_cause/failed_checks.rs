@@ -212,7 +212,8 @@ impl Analysis<'_> {
         }
 
         let component = &self.layout.scenario.components[usize::from(id.0)];
-        let consumer = component.calls().first().map(|(_, to)| split_reference(to).0).or(component.connects_to());
+        let called = component.calls().into_iter().find(|(_, to)| Some(*to) != component.host_endpoint());
+        let consumer = called.map(|(_, to)| split_reference(to).0).or(component.connects_to());
         if let Some(service) = consumer {
             return self.load_of(self.layout.service(service));
         }

@@ -135,7 +135,7 @@ impl Analysis<'_> {
         let backlog = level.map_or_else(Vec::new, |meter| over_time(meter, &self.measure.run.steps));
         let size = |step: &usize| backlog.get(*step).copied().unwrap_or(0.0);
         let peak = self.lead_up(self.during.start).max_by(|a, b| size(a).total_cmp(&size(b))).unwrap_or(0);
-        if size(&peak) < BACKLOG_MIN {
+        if size(&peak) < BACKLOG_MIN || self.host_site(id) == Some(sites[0]) {
             let publishers = self.users_of(id).into_iter().flat_map(|user| self.sites_to(user));
             return self.explain_load(chain, &publishers.collect::<Vec<_>>());
         }

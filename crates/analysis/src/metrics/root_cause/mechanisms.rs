@@ -99,6 +99,11 @@ impl Analysis<'_> {
                 let claim = format!("clients keep using a member of {store} that is cut off from the leader");
                 Some(self.finding("isolated member", at, claim, Vec::new()))
             }
+            Mechanism::PowerlessMember(of) if of == id => {
+                let claim = format!("clients keep using a member of {store} whose machine is down");
+                let evidence = Evidence::Seen("with `RoundRobin`, they have no keepalive".to_owned());
+                Some(self.finding("dead member", at, claim, vec![evidence]))
+            }
             Mechanism::PausedMember(of) if of == id => Some(self.finding(
                 "paused member",
                 at,

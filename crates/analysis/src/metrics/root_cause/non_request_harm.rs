@@ -8,6 +8,7 @@
 mod backlogs;
 mod blocked_operations;
 mod degraded_responses;
+mod hosted_logs;
 mod lost_or_stale_data;
 mod message_delivery;
 mod repeated_operations;

@@ -36,7 +36,10 @@ impl<'a> Analysis<'a> {
     }
 
     pub(super) fn deliveries(&self, id: ComponentId) -> Vec<SiteId> {
-        self.sites(&|caller, _| caller == Caller::Component(id))
+        let mut sites = self.sites(&|caller, _| caller == Caller::Component(id));
+        let to_host = self.host_site(id);
+        sites.retain(|site| Some(*site) != to_host);
+        sites
     }
 
     /// Returns a component's number of redeliveries and its total number of deliveries during the incident.
@@ -71,6 +74,10 @@ impl<'a> Analysis<'a> {
             .noting(format!("{:.1} messages arrive per second, and {:.1} are processed", arrived.1, processed.1))
             .with(rise("mean delay", "ms", (delay_before, delay)));
         let Some(service) = consumer(self.layout, id) else { return symptom.because(Chain::default()) };
+
+        if let Some(chain) = self.why_brokers_hold_up(id) {
+            return symptom.because(chain);
+        }
 
         let (again, delivered) = self.redeliveries(id);
         let is_failing = self.failed_attempts(&self.deliveries(id)) >= again / 2.0;

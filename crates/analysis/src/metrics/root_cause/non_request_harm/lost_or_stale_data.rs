@@ -22,6 +22,10 @@ impl Analysis<'_> {
         if self.was_applied(&|what| matches!(what.names(), Named::Emptied(name) if name == at)) {
             return finding("flush", format!("a fault destroyed the contents of {at}")).root();
         }
+        if let Some(chain) = self.why_brokers_lost(id) {
+            return chain;
+        }
+
         let recent = self.looking_back(LOOKBACK);
         let hosts = self.hosts(id);
         let outage = || hosts.iter().find_map(|host| recent.outage(*host)).map(Finding::root).unwrap_or_default();
@@ -185,7 +189,7 @@ impl Analysis<'_> {
     }
 
     /// Reports the pod termination or fault that made replicas of service `id` unavailable, if there was one.
-    fn outage(&self, id: ServiceId) -> Option<Finding> {
+    pub(super) fn outage(&self, id: ServiceId) -> Option<Finding> {
         let at = name(self.layout, Part::Service(id));
         let causes = self.incidents(id, &self.during);
         let terminated = causes.first().map(|(cause, _)| {

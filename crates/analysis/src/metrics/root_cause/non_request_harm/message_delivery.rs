@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use models::component::{ComponentId, Queue, Stream};
+use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
-use models::spec::Component;
+use models::spec::{Component, Queue, Stream};
 use models::world::Gauge;
 use sim_core::metric;
 use sim_core::root_cause::{Evidence, Metastable};
@@ -300,7 +300,8 @@ impl Analysis<'_> {
         match (reason, settings) {
             (Some("flushed"), _) => finding("flush", format!("a fault destroyed the contents of {at}")).root(),
             (Some("unsent"), _) => {
-                finding("unsent", format!("publishers lose buffered messages before they reach {at}")).root()
+                finding("unsent", format!("publishers lose buffered messages before they reach {at}"))
+                    .or_deeper(self.why_brokers_hold_up(id).unwrap_or_default())
             }
             (Some(metric::DEAD_LETTERS), Component::Queue(Queue { max_deliveries: Some(limit), .. })) => {
                 finding("delivery limit", format!("messages reach the max_deliveries of {at} ({limit})"))
@@ -312,6 +313,10 @@ impl Analysis<'_> {
             }
             (Some(metric::DROPPED), Component::Queue(Queue { max_length: Some(length), .. })) => {
                 finding("queue length", format!("{at} is at its max_length ({length})")).because(self.why_backlog(id))
+            }
+            (Some(metric::SKIPPED), Component::Stream(Stream { max_deliveries: Some(limit), .. })) => {
+                finding("delivery limit", format!("records reach the max_deliveries of {at} ({limit})"))
+                    .because(calls())
             }
             (Some(metric::SKIPPED), Component::Stream(_)) => {
                 let claim = format!("{at} commits offsets before processing, so a failure skips records");

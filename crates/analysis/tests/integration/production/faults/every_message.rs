@@ -113,6 +113,7 @@ const MESSAGES: [(Message, &str, &[&str]); 9] = [
             "single_leader/replica_states.rs",
             "single_leader/watching.rs",
             "data_hosts.rs",
+            "hosting/fetching.rs",
             "replication/quorum.rs",
         ],
     ),
@@ -355,17 +356,9 @@ fn everything_that_sends_messages_has_a_column() {
     for file in files_in(&models) {
         let source = std::fs::read_to_string(&file).unwrap();
         let is_network = file.starts_with(models.join("chaos")) || file.ends_with("simulation_interface.rs");
-        let sends = [
-            ".message_delays(",
-            ".fate(",
-            ".are_cut(",
-            ".impairment(",
-            ".usually_respond(",
-            ".is_reachable(",
-            ".is_silent(",
-        ]
-        .iter()
-        .any(|text| source.contains(text));
+        let sends = [".message_delays(", ".fate(", ".are_cut(", ".impairment(", ".usually_respond(", ".is_reachable("]
+            .iter()
+            .any(|text| source.contains(text));
 
         let has_column = MESSAGES.iter().flat_map(|(.., files)| *files).any(|name| file.ends_with(name));
         assert_eq!(sends && !is_network, has_column, "{}", file.display());

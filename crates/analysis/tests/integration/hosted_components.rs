@@ -1,0 +1,258 @@
+//! Tests streams, queues and caches that run on the pods of a service.
+
+use sim_core::harm::Harm;
+use sim_core::results::Results;
+
+use crate::helpers::{causes_of, errors_with, near, run_with, value};
+
+/// A shop publishes 100 records per second to three brokers, and waits up to a second for each.
+const KAFKA: &str = r#"Scenario(
+    name: "Kafka", duration: "4min", warm_up: "0s", sample_every: "1s",
+    components: { "log": Stream(
+        to: "billing", partitions: 12, host: "kafka", replication: (factor: 3, min_in_sync: 2), publisher: (timeout: "1s"),
+    ) },
+    services: {
+        "shop": (workers: None, endpoints: { "buy": [Use(of: "log")] }),
+        "billing": (workers: None, endpoints: { "charge": [Work("1ms")] }),
+        "kafka": (replicas: 3, workers: 1, stateful: (), pod: (startup: "20s"), probes: (readiness: (period: "5s")),
+            endpoints: { "produce": [Work("1ms")] }),
+    },
+    workloads: { "users": (to: "shop", rate: "100/s", arrivals: Deterministic) },
+)"#;
+const QUORUM_QUEUE: &str = r#"components.log=Queue(to: "billing", prefetch: 50, host: "kafka", queue_type: Quorum, publisher: (timeout: "100ms"))"#;
+const ROLLING_RESTART: &str = r#"releases=[(service: "kafka", when: At("1min"), version: (name: "v2"))]"#;
+/// Each broker gets 3.3 MB per second from each other, and can fetch only 4 MB.
+const SLOW_CATCH_UP: [&str; 2] =
+    ["components.log.replication.record_size=100kB", "components.log.replication.copy_rate=4MB"];
+
+fn kafka(overrides: &[&str]) -> Results {
+    run_with(KAFKA, overrides)
+}
+
+/// One fault on a pod of `service`, from 1 min.
+fn on_pod(service: &str, what: &str, pod: u32, lasts: &str) -> String {
+    format!(
+        r#"faults=[(what: {what}, target: (service: "{service}", pod: {pod}), when: At("1min"), lasts: "{lasts}")]"#
+    )
+}
+
+fn of_log(results: &Results, name: &str) -> f64 {
+    value(results, "component", "log", name)
+}
+
+fn failed(results: &Results) -> f64 {
+    value(results, "workload", "users", "failed")
+}
+
+#[test]
+fn the_leaders_are_spread_over_the_brokers_and_have_their_capacity() {
+    let healthy = kafka(&["workloads.users.rate=2400/s", "duration=20s"]);
+    assert_eq!(failed(&healthy), 0.0);
+    near(of_log(&healthy, "handled"), 48_000.0, 0.001);
+
+    let saturated = kafka(&[r#"workloads.users.rate=Steps([("0s", "100/s"), ("20s", "4000/s")])"#, "duration=40s"]);
+    assert!(of_log(&saturated, "published") <= 2_000.0 + 20.0 * 3_000.0);
+    let causes = causes_of(&saturated, Harm::Requests);
+    assert!(causes.contains("kafka is saturated"), "{causes}");
+}
+
+#[test]
+fn a_crashed_broker_holds_up_all_partitions_until_it_is_fenced() {
+    let results = kafka(&[&on_pod("kafka", "Crash", 0, "1min")]);
+
+    // The records of the last second of the 9 are acknowledged in time.
+    near(failed(&results), 800.0, 0.05);
+    assert_eq!([of_log(&results, "lost"), of_log(&results, "failovers")], [0.0, 4.0]);
+    assert!(of_log(&results, "under_replicated") > 0.0);
+}
+
+#[test]
+fn without_replicas_a_third_of_the_partitions_goes_offline() {
+    let results = kafka(&["components.log.replication=()", &on_pod("kafka", "Pause", 1, "69s")]);
+
+    near(of_log(&results, "offline"), 4.0 * 60.0 / 240.0, 0.02);
+    near(failed(&results), 6_800.0 / 3.0, 0.1);
+}
+
+#[test]
+fn a_graceful_stop_hands_over_the_partitions() {
+    assert_eq!(failed(&kafka(&[ROLLING_RESTART])), 0.0);
+    assert!(failed(&kafka(&[ROLLING_RESTART, "components.log.replication.hand_over=false"])) > 2_000.0);
+}
+
+#[test]
+fn a_rolling_restart_can_outrun_the_replicas() {
+    let hasty = kafka(&[&SLOW_CATCH_UP[..], &[ROLLING_RESTART]].concat());
+    assert!(failed(&hasty) > 1_000.0);
+    assert_eq!(of_log(&hasty, "lost"), 0.0);
+    let causes = causes_of(&hasty, Harm::Requests);
+    assert!(causes.contains("partitions of log have"), "{causes}");
+}
+
+#[test]
+fn a_catch_up_takes_the_time_of_its_bytes() {
+    let two_brokers =
+        ["services.kafka.replicas=2", "components.log.partitions=1", "components.log.replication=(factor: 2)"];
+    let rates = ["components.log.replication.record_size=100kB", "components.log.replication.copy_rate=15MB"];
+    let results = kafka(&[&two_brokers[..], &rates, &[&on_pod("kafka", "Pause", 1, "30s")]].concat());
+
+    // It is fenced after 9 s, and makes up for 30 s of 10 MB per second with the 5 MB that are left.
+    near(of_log(&results, "under_replicated") * 240.0, 21.0 + 60.0, 0.05);
+}
+
+#[test]
+fn a_pod_without_a_volume_copies_everything_and_the_last_one_loses_it() {
+    let deletion = r#"faults=[(what: DeletePods, target: (service: "kafka", pod: 0), when: At("1min"))]"#;
+    let replicated = kafka(&[deletion, r#"components.log.replication=(factor: 3, volumes: false, stored: "6000MiB")"#]);
+    assert_eq!(of_log(&replicated, "lost"), 0.0);
+    // The copy takes a minute or more, where one with a volume takes no time.
+    assert!(of_log(&replicated, "under_replicated") > 3.0 * of_log(&kafka(&[deletion]), "under_replicated"));
+
+    let single = kafka(&[deletion, "components.log.replication=(volumes: false)"]);
+    near(of_log(&single, "lost"), 2_000.0, 0.1);
+}
+
+#[test]
+fn a_leader_that_is_cut_off_loses_records_only_if_it_acknowledges_them_alone() {
+    let cut = r#"faults=[(what: Partition, from: (service: "kafka"), target: (service: "kafka", pod: 0),
+        when: At("1min"), lasts: "30s")]"#;
+    assert_eq!(of_log(&kafka(&[cut]), "lost"), 0.0);
+
+    let results = kafka(&[cut, "components.log.replication.acks=Leader"]);
+    near(of_log(&results, "lost"), 300.0, 0.2);
+    assert!(causes_of(&results, Harm::LostWrites).contains("(acks: Leader)"));
+}
+
+#[test]
+fn an_unclean_election_trades_records_for_availability() {
+    let faults = r#"faults=[(what: Pause, target: (service: "kafka", pod: 1), when: At("1min"), lasts: "40s"),
+        (what: Pause, target: (service: "kafka", pod: 0), when: At("99s"), lasts: "1min")]"#;
+    let with = |is_unclean: bool| {
+        let replication = format!("components.log.replication=(factor: 2, unclean_election: {is_unclean})");
+        kafka(&[faults, "services.kafka.replicas=2", "components.log.partitions=1", &replication])
+    };
+
+    let clean = with(false);
+    assert_eq!(of_log(&clean, "lost"), 0.0);
+    near(of_log(&clean, "offline") * 240.0, 51.0, 0.03);
+
+    let unclean = with(true);
+    near(of_log(&unclean, "lost"), 3_900.0, 0.02);
+    assert_eq!(of_log(&unclean, "offline"), 0.0);
+    assert!(causes_of(&unclean, Harm::LostWrites).contains("unclean_election"));
+}
+
+#[test]
+fn one_slow_broker_fills_the_buffer_for_all() {
+    let slow = on_pod("kafka", "Slow(100.0)", 2, "2min");
+    let buffered = |more: &str| {
+        let publisher = format!(r#"components.log.publisher=(timeout: "0s", buffer: 200, {more})"#);
+        kafka(&[&slow, "components.log.replication=()", &publisher])
+    };
+
+    // The slow broker takes 10 records per second, so the buffer admits 30 once it is full after 9 s.
+    let results = buffered("");
+    near(failed(&results), 111.0 * 70.0, 0.1);
+    let causes = causes_of(&results, Harm::Requests);
+    assert!(causes.contains("buffers of the publishers of log are full") && causes.contains("kafka"), "{causes}");
+
+    let blocking = buffered(r#"max_block: "5min""#);
+    assert_eq!(failed(&blocking), 0.0);
+    assert!(value(&blocking, "workload", "users", "latency.p99") > 30_000.0);
+    assert!(of_log(&buffered(r#"buffer_ttl: "5s""#), "unsent") > 1_000.0);
+}
+
+#[test]
+fn a_quorum_queue_fails_over_and_a_classic_queue_waits_for_its_pod() {
+    let killed = kafka(&[QUORUM_QUEUE, &on_pod("kafka", "Crash", 0, "1min")]);
+    near(failed(&killed), 20.0, 0.2);
+    assert_eq!([of_log(&killed, "lost"), of_log(&killed, "failovers")], [0.0, 1.0]);
+
+    let pause = on_pod("kafka", "Pause", 0, "1min");
+    near(failed(&kafka(&[QUORUM_QUEUE, &pause])), 750.0, 0.05);
+    assert_eq!(failed(&kafka(&[QUORUM_QUEUE, &on_pod("kafka", "Pause", 1, "1min")])), 0.0);
+    near(failed(&kafka(&[&QUORUM_QUEUE.replace("Quorum", "Classic"), &pause])), 6_000.0, 0.05);
+
+    let majority = pause.replace("pod: 0", "count: 2");
+    near(failed(&kafka(&[QUORUM_QUEUE, &majority])), 6_000.0, 0.05);
+}
+
+#[test]
+fn every_acknowledged_record_is_processed_after_any_fault() {
+    for component in ["components.log.partitions=12", QUORUM_QUEUE] {
+        for what in ["Crash", "Pause", "LoseNodes", "Partition", r#"Loss(share: "50%")"#, r#"Errors("100%")"#] {
+            let patient = r#"components.log.publisher=(timeout: "0s", buffer: 100000, buffer_ttl: "10min")"#;
+            let until = r#"workloads.users.rate=Steps([("0s", "100/s"), ("100s", "0/s")])"#;
+            let results = kafka(&[component, patient, until, &on_pod("kafka", what, 0, "30s"), "duration=10min"]);
+
+            assert_eq!(of_log(&results, "published"), value(&results, "workload", "users", "ok"), "{component} {what}");
+            assert!(of_log(&results, "message_age.max") < 300.0, "{component} {what}");
+            assert_eq!([of_log(&results, "lost"), of_log(&results, "unsent")], [0.0, 0.0], "{component} {what}");
+        }
+    }
+}
+
+#[test]
+fn a_host_that_cannot_keep_the_partitions_is_an_error() {
+    for (change, error) in [
+        ("services.kafka.stateful=None", "has no numbered pods"),
+        ("services.kafka.replicas=2", "needs at least 3 pods"),
+        ("components.log.host=None", "requires a `host`"),
+        ("components.log.host=zookeeper", "zookeeper"),
+        ("components.log.replication.min_in_sync=4", "between 1 and `factor` (3)"),
+        ("components.log.publisher.max_block=1s", "requires a `buffer` and a `host`"),
+        (r#"faults=[(what: Crash, target: (component: "log"), when: At("1min"))]"#, r#"runs on the pods of "kafka""#),
+    ] {
+        let errors = errors_with(KAFKA, change);
+        assert!(errors.contains(error), "{change}: {errors}");
+    }
+}
+
+/// All 1,000 keys are in a cache on four pods, each of which serves 1,000 operations per second.
+const REDIS: &str = r#"Scenario(
+    name: "Redis", duration: "2min", warm_up: "0s", sample_every: "1s",
+    components: { "pages": Cache(shared: true, entries: 1000, preloaded: 1000, host: "redis", timeout: "100ms") },
+    services: {
+        "shop": (workers: None, endpoints: { "view": [Use(of: "pages", steps: [Call(to: "db")])] }),
+        "redis": (replicas: 4, workers: 1, stateful: (), endpoints: { "get": [Work("1ms")] }),
+        "db": (workers: None, endpoints: { "read": [Work("10ms")] }),
+    },
+    workloads: { "users": (to: "shop", rate: "500/s", keys: Uniform(keys: 1000)) },
+)"#;
+
+fn fetches(results: &Results) -> f64 {
+    value(results, "service", "db", "ok")
+}
+
+#[test]
+fn a_cache_loses_the_share_of_a_pod() {
+    assert_eq!(fetches(&run_with(REDIS, &[])), 0.0);
+
+    // A quarter of the lookups fails for 10 s, and a quarter of the keys is then fetched again.
+    near(fetches(&run_with(REDIS, &[&on_pod("redis", "Crash", 2, "10s")])), 1_250.0 + 250.0, 0.15);
+    let required = run_with(REDIS, &[&on_pod("redis", "Pause", 2, "10s"), "components.pages.required=true"]);
+    // After the pause, the pod takes 1.4 s to work off the lookups that have timed out.
+    near(failed(&required), 11.4 * 125.0, 0.15);
+    assert_eq!(fetches(&required), 0.0);
+}
+
+#[test]
+fn a_cache_saturates_with_its_pods() {
+    let sale = r#"workloads.users.rate=Steps([("0s", "500/s"), ("30s", "6000/s")])"#;
+    let results = run_with(REDIS, &[sale, "components.pages.required=true", "duration=50s"]);
+
+    assert!(failed(&results) > 20.0 * 2_000.0 * 0.95);
+    let causes = causes_of(&results, Harm::Requests);
+    assert!(causes.contains("redis is saturated") && causes.contains("traffic from users"), "{causes}");
+}
+
+#[test]
+fn warming_loads_the_keys_through_the_backend() {
+    let flush = r#"faults=[(what: Flush("pages"), when: At("1min"))]"#;
+    let with =
+        |rate: &str| run_with(REDIS, &[flush, "components.pages.warm=1000", &format!("workloads.users.rate={rate}")]);
+
+    near(fetches(&with("1/s")), 1_000.0, 0.01);
+    // Warming takes 11 ms for each key, so requests find many keys missing.
+    assert!(value(&with("100/s"), "component", "pages", "hit_ratio") < 98.0);
+}

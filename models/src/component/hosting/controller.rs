@@ -1,0 +1,223 @@
+//! Follows the brokers' pods, fences the brokers that have failed, and elects the leaders of the partitions.
+//!
+//! A fenced broker leads no partition and is in sync for none. A process that restarts can register again only after
+//! its predecessor has been fenced.
+
+use gameday_algorithms::ids::{ComponentId, ReplicaId};
+use sim_core::{SimDuration, Time};
+
+use super::partition::Truncation;
+use super::settings::Acks;
+use super::{CONTROLLER_TIMER, FAILOVERS, HostedLog, LOST, OFFLINE, UNDER_REPLICATED};
+use crate::component::database::members::Member;
+use crate::component::{Env, ProcessEvent};
+use crate::requests::attribution::Mechanism;
+
+/// How often Kafka gives partitions back to their preferred leaders (`leader.imbalance.check.interval.seconds`).
+const REBALANCE_EVERY: SimDuration = SimDuration::from_secs(300);
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Broker {
+    /// Its latest pod, once it has had one.
+    member: Option<Member>,
+    /// When it will be fenced, if the controller does not hear from it.
+    fenced_from: Option<Time>,
+    pub is_fenced: bool,
+    /// Whether the process that registered has exited, and has not been fenced yet.
+    has_exited: bool,
+    is_leaving: bool,
+    /// Whether its new pod has none of the records that the partitions expect of it.
+    is_empty: bool,
+}
+
+impl Broker {
+    /// Its replica, if the registered process runs.
+    pub(super) fn running(&self, env: &Env<'_, '_>) -> Option<ReplicaId> {
+        self.member.filter(|member| member.runs(env) && !self.has_exited).map(|member| member.replica)
+    }
+
+    /// The replica to which clients send their calls. They cannot tell a lost node or a paused process from a slow one.
+    pub(super) fn address(&self, env: &Env<'_, '_>) -> Option<ReplicaId> {
+        let member = self.member?;
+        (member.is_up && !self.has_exited || env.has_vanished(member.replica)).then_some(member.replica)
+    }
+}
+
+impl HostedLog {
+    /// Records an event of a process of the host.
+    pub(super) fn update_broker(&mut self, env: &Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        let replication = self.rules.replication;
+        if event == ProcessEvent::Listens {
+            // A pod that is added later gets no partitions.
+            if let Some(broker) = env.ordinal_of(replica).and_then(|number| self.brokers.get_mut(number as usize)) {
+                let member = Member::new(env, replica);
+                broker.is_empty |= !replication.volumes && broker.member.is_some_and(|old| old.pod != member.pod);
+                broker.member = Some(member);
+                broker.is_leaving = false;
+            }
+            return;
+        }
+
+        let is_there = |member: Member| member.is_up && member.replica == replica;
+        let Some(broker) = self.brokers.iter_mut().find(|broker| broker.member.is_some_and(is_there)) else { return };
+        if event == ProcessEvent::Leaves && replication.hand_over && !env.is_paused(replica) {
+            broker.is_leaving = true;
+            broker.fenced_from = Some(env.now);
+        } else if event == ProcessEvent::Ended {
+            broker.member = broker.member.map(|member| Member { is_up: false, ..member });
+            broker.has_exited = !broker.is_fenced;
+            if !env.has_vanished(replica) {
+                let noticed = env.now + self.rules.exit_timeout;
+                broker.fenced_from = Some(broker.fenced_from.map_or(noticed, |time| time.min(noticed)));
+            }
+        }
+    }
+
+    /// Whether the controller hears from a broker. It is taken to be with the larger part of the running brokers.
+    fn is_heard(&self, env: &Env<'_, '_>, broker: &Broker) -> bool {
+        let Some(replica) = broker.running(env).filter(|_| !broker.is_leaving) else { return false };
+        let running = || self.brokers.iter().filter_map(|other| other.running(env));
+        let reached = running().filter(|other| *other == replica || env.are_connected(Some(replica), *other));
+        2 * reached.count() >= running().count()
+    }
+
+    /// The replicas of two brokers, if both run and reach each other.
+    pub(super) fn link(&self, env: &Env<'_, '_>, leader: usize, follower: usize) -> Option<(ReplicaId, ReplicaId)> {
+        let ends = self.brokers[leader].running(env).zip(self.brokers[follower].running(env));
+        ends.filter(|(from, to)| env.are_connected(Some(*from), *to))
+    }
+
+    /// Brings the brokers, the partitions and the clients up to date with the processes, the network and the time.
+    pub(in crate::component) fn review(&mut self, env: &mut Env<'_, '_>) {
+        self.fence_silent_brokers(env);
+        self.elect_leaders(env, false);
+        self.register_brokers(env);
+        let wants_preferred = self.rebalance.take_if(|time| *time <= env.now).is_some();
+        self.elect_leaders(env, wants_preferred);
+
+        let checks_lag = self.lag_check.take_if(|time| *time <= env.now).is_some();
+        self.drop_broken_fetches(env);
+        for number in 0..self.partitions.len() {
+            let leader = self.partitions[number].leader().map(|leader| &self.brokers[leader]);
+            if checks_lag && leader.is_some_and(|broker| broker.fenced_from.is_none()) {
+                self.partitions[number].drop_laggards(env.now, self.rules.replication.lag_max);
+            }
+            self.admit_idle_followers(env, number);
+            self.commit(env, number);
+            self.replicate(env, number);
+        }
+
+        self.has_changed = true;
+        self.resend_waiting(env);
+        self.emit_health(env);
+        self.plan_review(env);
+    }
+
+    fn fence_silent_brokers(&mut self, env: &Env<'_, '_>) {
+        for number in 0..self.brokers.len() {
+            let is_heard = self.is_heard(env, &self.brokers[number]);
+            let broker = &mut self.brokers[number];
+            if is_heard {
+                broker.fenced_from = None;
+            } else if *broker.fenced_from.get_or_insert(env.now + self.rules.replication.broker_timeout) <= env.now {
+                broker.is_fenced = true;
+                broker.has_exited = false;
+            }
+        }
+    }
+
+    fn register_brokers(&mut self, env: &mut Env<'_, '_>) {
+        for number in 0..self.brokers.len() {
+            if !self.brokers[number].is_fenced || !self.is_heard(env, &self.brokers[number]) {
+                continue;
+            }
+
+            let broker = &mut self.brokers[number];
+            broker.is_fenced = false;
+            broker.fenced_from = None;
+            if !std::mem::take(&mut broker.is_empty) {
+                continue;
+            }
+            for partition in 0..self.partitions.len() {
+                if let Some(index) = self.partitions[partition].index_of(number) {
+                    let truncation = self.partitions[partition].wipe(env.now, index);
+                    self.report(env, truncation, Mechanism::LeaderWithoutData);
+                }
+            }
+        }
+    }
+
+    fn elect_leaders(&mut self, env: &mut Env<'_, '_>, wants_preferred: bool) {
+        for number in 0..self.partitions.len() {
+            let is_fenced = |broker: usize| self.brokers[broker].is_fenced;
+            let Some(election) = self.partitions[number].elect(env.now, &self.rules, is_fenced, wants_preferred) else {
+                continue;
+            };
+
+            self.emit(env, FAILOVERS, 1);
+            let mechanism = if election.is_unclean { Mechanism::UncleanElection } else { Mechanism::LossyFailover };
+            self.report(env, election.truncation, mechanism);
+        }
+    }
+
+    /// Counts the acknowledged records that a partition has dropped. The producers send the others again.
+    fn report(&mut self, env: &mut Env<'_, '_>, truncation: Truncation, mechanism: fn(ComponentId) -> Mechanism) {
+        let mut lost = truncation.committed;
+        if self.rules.replication.acks == Acks::Leader {
+            lost += truncation.uncommitted.len() as u64;
+        } else {
+            for record in truncation.uncommitted {
+                self.take_back(env, record.ticket);
+            }
+        }
+
+        if lost > 0 {
+            env.note_mechanism(mechanism);
+            self.emit(env, LOST, lost);
+        }
+    }
+
+    /// Takes back the followers that have nothing to fetch into the in-sync replicas.
+    fn admit_idle_followers(&mut self, env: &Env<'_, '_>, number: usize) {
+        let partition = &self.partitions[number];
+        let Some(leader) = partition.leader().filter(|_| partition.is_under_replicated()) else { return };
+
+        for index in 0..partition.factor() {
+            let follower = self.partitions[number].broker(index);
+            let is_connected = !self.brokers[follower].is_fenced && self.link(env, leader, follower).is_some();
+            if is_connected && !self.partitions[number].is_behind(env.now, index) {
+                self.partitions[number].admit(env.now, index);
+            }
+        }
+    }
+
+    pub(super) fn emit_health(&self, env: &mut Env<'_, '_>) {
+        let offline = self.partitions.iter().filter(|partition| partition.leader().is_none());
+        self.emit(env, OFFLINE, offline.count() as u64);
+        let under_replicated = self.partitions.iter().filter(|partition| partition.is_under_replicated());
+        self.emit(env, UNDER_REPLICATED, under_replicated.count() as u64);
+    }
+
+    pub(super) fn plan_review(&mut self, env: &mut Env<'_, '_>) {
+        if self.rules.needs_majority {
+            // Raft waits for no particular follower, and prefers no leader.
+            self.lag_check = Some(Time::MAX);
+        } else {
+            if self.lag_check.is_none() && self.partitions.iter().any(|partition| partition.has_uncommitted()) {
+                self.lag_check = Some(next_multiple(env.now, self.rules.replication.lag_max / 2));
+            }
+            if self.rebalance.is_none() && !self.partitions.iter().all(|partition| partition.has_preferred_leader()) {
+                self.rebalance = Some(next_multiple(env.now, REBALANCE_EVERY));
+            }
+        }
+
+        let fencings = self.brokers.iter().filter(|broker| !broker.is_fenced).filter_map(|broker| broker.fenced_from);
+        let next = fencings.chain(self.lag_check).chain(self.rebalance).filter(|time| *time < Time::MAX).min();
+        self.timer.set(env, next, CONTROLLER_TIMER);
+    }
+}
+
+/// When something next happens that is repeated with this period from the start of the run.
+fn next_multiple(now: Time, period: SimDuration) -> Time {
+    Time::from_nanos((now.as_nanos() / period.as_nanos() + 1) * period.as_nanos())
+}
