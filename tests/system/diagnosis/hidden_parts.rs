@@ -133,6 +133,22 @@ fn each_kind_of_failed_check_gets_a_cause() {
 }
 
 #[test]
+fn a_check_is_not_explained_from_a_replication_that_met_it() {
+    // All replications miss the first check, and only the fifth misses the second.
+    let scenario = r#"Scenario(name: "Two checks", duration: "1min", replications: 8,
+        services: { "web": (workers: None, error_rate: "0.3%", endpoints: { "get": [Work(Exponential(mean: "100ms"))] }) },
+        workloads: { "users": (to: "web", rate: "1/s") },
+        expect: [(metric: "users.latency.p50", below: "20ms"), (metric: "users.failed", below: 1)])"#;
+
+    let output = failure(scenario, &[]);
+    assert_has(&output, &["FAIL users.failed", "why users.latency.p50 failed", "those of replication 1"]);
+    assert!(!output.contains("why users.failed failed"), "{output}");
+
+    let alone = failure(scenario, &[r#"expect=[(metric: "users.failed", below: 1)]"#]);
+    assert_has(&alone, &["why users.failed failed", "web returns errors"]);
+}
+
+#[test]
 fn a_steady_state_of_ready_replicas_names_the_pods_that_terminated() {
     let deletion = r#"faults=[(what: DeletePods, target: (service: "mailer"), when: At("1min"))]"#;
     let steady = r#"steady_state={"enough": (service: "mailer", ready: 1)}"#;

@@ -11,6 +11,7 @@ mod harmful_event_counts;
 pub(super) mod queues;
 pub(super) mod replication_lag;
 pub(crate) mod requests;
+mod stuck_messages;
 
 use gameday_spec::layout::Layout;
 use sim_core::harm::Harm;

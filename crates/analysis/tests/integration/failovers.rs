@@ -519,6 +519,23 @@ fn a_copy_starts_again_if_the_writes_overflow_the_replica_buffer() {
 }
 
 #[test]
+fn a_cut_during_a_copy_does_not_decide_whether_it_overflows() {
+    // The cut begins after the writes have reached the soft limit, and lasts longer than they may stay there.
+    let settings = [
+        "duration=8min",
+        "components.data.record_size=20kB",
+        "components.data.copy_rate=20MB",
+        "workloads.app.keys=Uniform(keys: 1000)",
+        r#"faults=[(what: Crash, target: (service: "redis", pod: 1), when: At("30s")), (what: Partition,
+            from: (service: "redis", member: Leader), target: (service: "redis", pod: 1), when: At("80s"), lasts: "2min")]"#,
+    ];
+    let with = |records: &str| redis(&[&settings[..], &[records]].concat());
+
+    assert!(with("components.data.records=91000").troubles.is_empty());
+    assert!(causes_of(&with("components.data.records=110000"), Harm::Backlog).contains("must start its copy again"));
+}
+
+#[test]
 fn a_new_pod_does_not_get_the_volume_of_a_lost_node_while_its_shard_has_no_leader() {
     let settings = [
         "duration=25min",

@@ -442,6 +442,37 @@ fn a_cache_server_that_crashes_loses_the_replies_that_it_has_not_written() {
 }
 
 #[test]
+fn a_proxy_that_exits_loses_the_replies_that_its_server_has_not_written() {
+    let changes = [
+        r#"services.redis.pod.containers=[(name: "proxy", work: "1us")]"#,
+        r#"faults=[(what: Crash, target: (service: "redis", container: "proxy"), when: At("60005500us"), lasts: "10s")]"#,
+        "components.pages.required=true",
+    ];
+
+    // Five commands have run, but only the first batch of two has its replies.
+    assert_eq!(failed(&run_with(REDIS, &[&TEN_AT_ONCE[..], &changes].concat())), 8.0);
+}
+
+#[test]
+fn a_wait_at_a_cache_is_blamed_on_its_origin_only_if_its_host_keeps_up() {
+    let slow_origin = [
+        r#"components.pages=Cache(shared: true, entries: 1000, preloaded: 1000, host: "redis", coalesce: Collapse,
+            ttl: "5s", timeout: "10s")"#,
+        r#"services.db.endpoints.read=[Work("3s")]"#,
+        "workloads.users.keys=Uniform(keys: 200)",
+    ];
+
+    for (work, blames_origin) in [("1ms", true), ("8ms", false)] {
+        let lookup = format!(r#"services.redis.endpoints.get=[Work("{work}")]"#);
+        let results = run_with(REDIS, &[&slow_origin[..], &[&lookup]].concat());
+        let causes = format!("{:?}", results.troubles[0].why.chain);
+
+        assert!(causes.contains("requests wait for pages"), "{causes}");
+        assert_eq!(causes.contains("waiting for normal processing at db"), blames_origin, "{causes}");
+    }
+}
+
+#[test]
 fn a_write_to_a_required_cache_fails_with_its_pod() {
     let write = r#"services.shop.endpoints.view=[Use(of: "pages", to: "write", steps: [Call(to: "db")])]"#;
     let crash = on_pod("redis", "Crash", 2, "10s");

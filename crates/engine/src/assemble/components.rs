@@ -22,7 +22,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// The hosts of caches that run one command at a time, in their order of arrival. They reply in batches, as Redis does.
+    /// The hosts of caches that run one command at a time, in order of arrival. They reply in batches, like Redis.
     pub(super) fn batching_hosts(&self) -> BTreeSet<ServiceId> {
         let mut hosts = BTreeSet::new();
         for component in self.scenario.components.values() {

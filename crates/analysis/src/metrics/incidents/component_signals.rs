@@ -19,6 +19,7 @@ use super::harmful_event_counts::Counts;
 use super::queues::History;
 use super::requests::overlap;
 use super::requests::pooled_workloads::Pool;
+use super::stuck_messages;
 
 /// Gives access to the recorded metrics of one component.
 #[derive(Clone, Copy)]
@@ -90,25 +91,58 @@ pub(super) fn incidents(layout: &Layout<'_>, measure: &Measure) -> Vec<DegradedP
     let mut by_design = Vec::new();
     for (id, (name, component)) in (0..).map(ComponentId).zip(&layout.scenario.components) {
         let readings = Readings { measure, id };
-        for signal in component.harms() {
-            match signal {
-                HarmSignal::Every { harm, events, .. } => {
-                    let events = readings.series(events);
-                    found.extend(Counts { times: &times, total: &events, events: &events }.every(harm, name));
-                }
-                HarmSignal::Rate { harm, events, total, failures, .. } => {
-                    let [events, total, failures] = [events, total, failures].map(|names| readings.series(names));
-                    found.extend(Counts { times: &times, events: &events, total: &total }.rate(harm, name, &failures));
-                }
-                HarmSignal::Backlog { .. } => {
-                    found.extend(History::from_signal(layout, readings, signal).iter().flat_map(History::incidents));
-                }
-                HarmSignal::DegradedByDesign { events, .. } => by_design.push(readings.series(events)),
-                _ => {}
+        let signals = component.harms();
+        found.extend(component_incidents(layout, readings, name, &signals, &times));
+        for signal in signals {
+            if let HarmSignal::DegradedByDesign { events, .. } = signal {
+                by_design.push(readings.series(events));
             }
         }
     }
     found.extend(degraded_responses(layout, measure, &times, &by_design));
+    found
+}
+
+/// Detects the incidents that the `signals` of the component `name` declare.
+fn component_incidents(
+    layout: &Layout<'_>,
+    readings: Readings<'_>,
+    name: &str,
+    signals: &[HarmSignal],
+    times: &[(f64, f64)],
+) -> Vec<DegradedPeriod> {
+    let mut found = Vec::new();
+    let mut redeliveries = None;
+    let mut unprocessed = None;
+    for &signal in signals {
+        match signal {
+            HarmSignal::Every { harm, events, .. } => {
+                let events = readings.series(events);
+                found.extend(Counts { times, total: &events, events: &events }.every(harm, name));
+            }
+            HarmSignal::Rate { harm, events, total, failures, .. } => {
+                let [events, total, failures] = [events, total, failures].map(|names| readings.series(names));
+                found.extend(Counts { times, events: &events, total: &total }.rate(harm, name, &failures));
+                if harm == Harm::Redelivery {
+                    redeliveries = Some((events, total));
+                }
+            }
+            HarmSignal::Backlog { .. } => {
+                if let Some(history) = History::from_signal(layout, readings, signal) {
+                    found.extend(history.incidents());
+                    unprocessed = history.unprocessed_at_end();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    if let (Some(unprocessed), Some((events, total))) = (unprocessed, &redeliveries) {
+        let redeliveries = Counts { times, events, total };
+        if let Some(since) = unprocessed.stuck_since(layout, readings, &redeliveries) {
+            stuck_messages::keep_open(name, since, &redeliveries, &mut found);
+        }
+    }
     found
 }
 

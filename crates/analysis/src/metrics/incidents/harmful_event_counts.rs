@@ -121,6 +121,17 @@ impl Counts<'_> {
         found
     }
 
+    /// The number of events in the sampling intervals that end after the time `since`.
+    pub(super) fn events_after(&self, since: f64) -> f64 {
+        self.events[self.times.partition_point(|(_, end)| *end <= since)..].iter().sum()
+    }
+
+    /// An incident from the first event after the time `since` until the end of the run, if there is such an event.
+    pub(super) fn until_end(&self, harm: Harm, subject: &str, since: f64) -> Option<DegradedPeriod> {
+        let first = self.all().find(|at| self.times[*at].1 > since && self.events[*at] > 0.0)?;
+        Some(DegradedPeriod { to_s: None, ..self.incident(harm, subject, &(first..self.times.len())) })
+    }
+
     fn seconds(&self, steps: &Range<usize>) -> f64 {
         if steps.is_empty() { 0.0 } else { self.times[steps.end - 1].1 - self.times[steps.start].0 }
     }

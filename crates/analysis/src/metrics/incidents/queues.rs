@@ -9,6 +9,7 @@ use sim_core::results::DegradedPeriod;
 use super::backlog::{self, Backlog};
 use super::cold_starts;
 use super::component_signals::{Readings, consumer, step_times};
+use super::stuck_messages::Unprocessed;
 
 /// The name of the metric that reports the greatest age of an unprocessed message, from [`History::oldest_age`].
 pub(in crate::metrics) const MESSAGE_AGE_MAX: &str = "message_age.max";
@@ -30,6 +31,8 @@ pub(in crate::metrics) struct History<'a> {
     longest_delay: f64,
     /// The same with those messages.
     longest_cold_delay: f64,
+    /// The age of the oldest message that is unprocessed at the end of the run, in seconds.
+    final_age: f64,
     has_cold_starts: bool,
     has_processed: bool,
     /// The maximum message age that the scenario's checks allow, in seconds.
@@ -71,6 +74,7 @@ impl<'a> History<'a> {
             busy: gauges.iter().flat_map(|[busy, ..]| &busy.steps).map(|step| step.1).collect(),
             longest_delay: longest.unwrap_or(0) as f64 / 1e9,
             longest_cold_delay: meters.iter().map(|meter| longest_delay(meter, &[])).max().unwrap_or(0) as f64 / 1e9,
+            final_age: meters.iter().map(|meter| meter.longest_open).max().unwrap_or(0) as f64 / 1e9,
             has_cold_starts: !cold.is_empty(),
             has_processed,
             allowed_age: limits.fold(f64::INFINITY, f64::min),
@@ -81,6 +85,18 @@ impl<'a> History<'a> {
         let unprocessed = self.backlog();
         let waiting = backlog::waiting(&unprocessed, &self.busy);
         Backlog { waiting: &waiting, ..unprocessed }.incidents(self.name, self.allowed_age)
+    }
+
+    /// The messages that are unprocessed at the end of the run, if there are any.
+    pub(super) fn unprocessed_at_end(&self) -> Option<Unprocessed> {
+        let count = self.unprocessed.last().filter(|count| **count > 0.0 && self.final_age > 0.0)?.ceil();
+        let last_processed = self.delays.iter().rposition(|(processed, _)| *processed > 0.0);
+        Some(Unprocessed {
+            count,
+            age: self.final_age,
+            published: self.times.last()?.1 - self.final_age,
+            idle_since: last_processed.map_or(0.0, |step| self.times[step].1),
+        })
     }
 
     /// The greatest age that any message reached before it was processed, in seconds. NaN if no message was processed

@@ -342,9 +342,10 @@ impl Analysis<'_> {
             .into_iter()
             .filter(|(_, share)| *share >= DOMINANT_SHARE)
             .map(|(beneficiary, share)| (share, format!("of its work is for {beneficiary}")));
-        // A request at a hosted component waits for the host, and not for the requests in its nested steps.
-        let is_hosted = matches!(degradation.at, Part::Component(id) if self.host_site(id).is_some());
-        let usual = self.behind(degradation).filter(|_| !is_hosted);
+        // A request that a component's host holds up does not wait for the requests in the nested steps.
+        let to_host = if let Part::Component(id) = degradation.at { self.host_site(id) } else { None };
+        let at_host = to_host.and_then(|site| self.kept_by(Held::Call(site)));
+        let usual = self.behind(degradation).filter(|_| at_host.is_none_or(|link| link.cause.kind == Kind::LongWork));
         let usual = usual.filter(|link| link.cause.kind == Kind::LongWork && link.is_certain);
         let usual = usual.map(|link| {
             (

@@ -52,7 +52,10 @@ pub(super) fn explain(analysis: &mut Analysis<'_>, replication: &Replication, in
         Harm::Backlog => {
             // Analyse only up to the backlog's peak, because the cause may be gone while the backlog drains.
             let peak = analysis.step_at(incident.worst.1) + PEAK_STEPS;
-            analysis.during.end = peak.clamp(start + 1, analysis.during.end);
+            let peak = peak.clamp(start + 1, analysis.during.end);
+            if !analysis.is_backlog_stuck(component(), peak) {
+                analysis.during.end = peak;
+            }
             analysis.why_backlog(component())
         }
         Harm::DeadLetters => analysis.why_discarded(component()),

@@ -12,5 +12,6 @@ mod non_request_harm;
 mod policy_and_component_pairs;
 mod random_victims;
 mod sampling;
+mod stuck_messages;
 
 use crate::support::incident_scenarios::{load, path, run};

@@ -53,6 +53,16 @@ impl<'a> Analysis<'a> {
         counts.unwrap_or_default().into()
     }
 
+    /// Whether a component delivers messages again, and none is processed, from the step `peak` to the incident's end.
+    pub(super) fn is_backlog_stuck(&self, id: ComponentId, peak: usize) -> bool {
+        let later = self.over(peak..self.during.end);
+        let processed = self.settings_of(id).1.harms().into_iter().find_map(|signal| match signal {
+            HarmSignal::Backlog { delay, .. } => Some(later.count_of(id, delay)),
+            _ => None,
+        });
+        processed == Some(0.0) && later.redeliveries(id).0 > 0.0
+    }
+
     pub(super) fn why_backlog(&self, id: ComponentId) -> Chain {
         let (at, settings) = self.settings_of(id);
         if settings.properties().data.is_some() {
