@@ -178,6 +178,24 @@ fn a_heavy_tail_does_not_pass_on_a_lucky_seed() {
 }
 
 #[test]
+fn brief_errors_after_each_of_several_random_crashes_are_not_a_lasting_incident() {
+    // In replication 62, four crashes in the last six minutes fail ten requests together.
+    let monkey = r#"Scenario(name: "monkey", seed: 3, duration: "20min",
+        services: { "a": (replicas: 3, pod: (startup: "20s"), probes: (readiness: (period: "5s")), endpoints: { "x": [Work("1ms")] }) },
+        workloads: { "u": (to: "a/x", rate: "5/s") },
+        faults: [(what: Crash, when: Monkey(level: 0.06, every: "1min"))],
+        expect: [(slo: "u", good: "99.7%", within: "2s")])"#;
+    let scratch = extend(monkey, "");
+    assert_says(&scratch, 0, "run s.ron --replication 62 --no-report", "in bursts");
+    assert_says(&scratch, 0, "run s.ron --reps 64 --no-report", "PASSED");
+    drop(scratch);
+
+    // Errors that continue between the crashes have not recovered, however rare they are.
+    let fields = r#"faults: [(what: Errors("1%"), target: (service: "a"), when: At("14min"), lasts: "1h")]"#;
+    assert_says(&extend(monkey, fields), 99, "run s.ron --replication 62 --no-report", "not recovered since");
+}
+
+#[test]
 fn a_busy_period_is_no_precedent_for_a_later_action() {
     let fields = r#"duration: "5min", services: { "web": (endpoints: { "get": [Work(Exponential(mean: "80ms"))] }) },
         faults: [(what: Slow(1.1), target: (service: "web"), when: At("10s"), lasts: "10s")],

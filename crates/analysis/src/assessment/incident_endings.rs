@@ -22,7 +22,7 @@ use sim_core::results::DegradedPeriod;
 use sim_core::stats::mean;
 
 use super::pile_up::{has_constant_load, has_constant_rate};
-use super::{IncidentRecord, unfinished_releases};
+use super::{IncidentRecord, last_burst, unfinished_releases};
 use crate::metrics::{LEVEL, Replication, utilisation};
 
 /// The time that a system gets to recover before an open incident counts as unrecovered: a number of seconds, or this
@@ -110,6 +110,8 @@ impl<'a> Endings<'a> {
         if incident.harm().is_permanent() {
             return Ending::Lasting;
         }
+        let burst = self.last_burst(incident);
+        let incident = burst.as_ref().unwrap_or(incident);
         if let Some(to_s) = incident.to_s {
             return self.of_closed(incident, to_s);
         }
@@ -136,6 +138,24 @@ impl<'a> Endings<'a> {
         }
 
         self.after_last_fault(incident).unwrap_or(Ending::Lasting)
+    }
+
+    /// The last burst of an open incident, if it joins the bad requests of several random faults.
+    fn last_burst(&self, incident: &DegradedPeriod) -> Option<DegradedPeriod> {
+        if incident.harm() != Harm::Requests || incident.to_s.is_some() {
+            return None;
+        }
+
+        let measure = &self.replication.measure;
+        let meter = Subject::find(self.layout.scenario, &incident.kind, &incident.subject)?.meter(measure);
+        let draws = Vec::from_iter(measure.chaos.injections.iter().filter(|record| self.is_random(record)));
+        last_burst::find(incident, meter, &draws, self.grace_s)
+    }
+
+    /// Whether chance chose the time of an injection.
+    fn is_random(&self, record: &InjectionRecord) -> bool {
+        self.layout.scenario.faults[usize::from(record.fault.0)].when.is_random()
+            || self.replication.measure.chaos.randomly_scripted.contains(&record.fault)
     }
 
     /// The time at which the last fault ended. `None` if one is still active, or if there are releases or actions.
@@ -380,16 +400,14 @@ impl<'a> Endings<'a> {
     /// Describes an incident that chance started: one that began during or just after a temporary fault at a random
     /// time, or bad requests in a steady system whose checks limit its failures.
     pub(super) fn draw(&self, incident: &DegradedPeriod) -> Option<DrawnIncident> {
+        let burst = self.last_burst(incident);
+        let incident = burst.as_ref().unwrap_or(incident);
         let scenario = self.layout.scenario;
         let injections = &self.replication.measure.chaos.injections;
         let step_s = scenario.step().as_secs_f64();
         let from_s = incident.from_s.unwrap_or(self.replication.warm.0.as_secs_f64());
-        let is_random = |record: &InjectionRecord| {
-            scenario.faults[usize::from(record.fault.0)].when.is_random()
-                || self.replication.measure.chaos.randomly_scripted.contains(&record.fault)
-        };
         let is_cause = |record: &InjectionRecord| {
-            is_random(record)
+            self.is_random(record)
                 && record.begun.as_secs_f64() <= from_s + QUIET_STEPS * step_s
                 && record.ended.is_none_or(|ended| from_s <= ended.as_secs_f64() + self.grace_s)
         };
@@ -405,7 +423,7 @@ impl<'a> Endings<'a> {
         }
 
         let is_other_cause =
-            |record: &InjectionRecord| self.is_endless(record) || record.ended.is_none() && !is_random(record);
+            |record: &InjectionRecord| self.is_endless(record) || record.ended.is_none() && !self.is_random(record);
         if incident.harm().is_permanent() || self.has_faulty_pods || injections.iter().any(is_other_cause) {
             return None;
         }

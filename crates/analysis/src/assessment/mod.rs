@@ -19,6 +19,7 @@ mod gap_exposure;
 mod hidden_outages;
 mod idealised_recoveries;
 mod incident_endings;
+mod last_burst;
 mod late_faults;
 mod pile_up;
 mod quota_admission;
