@@ -330,9 +330,10 @@ impl Cause {
     }
 }
 
-/// The first check or condition that keeps an estimate from passing, as a sentence.
-pub fn first_reason(checks: &[Check], conditions: &[Condition]) -> Option<String> {
-    verdict::reasons(checks, conditions).into_iter().next()
+/// The checks and conditions that keep an estimate from passing, as one text.
+pub fn reasons(checks: &[Check], conditions: &[Condition]) -> Option<String> {
+    let reasons = verdict::reasons(checks, conditions);
+    (!reasons.is_empty()).then(|| reasons.join(". Also: "))
 }
 
 /// A period of this many seconds, as in "per year".

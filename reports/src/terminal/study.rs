@@ -141,10 +141,25 @@ fn ranked_table(ranking: &Ranking, width: usize, pen: Pen) -> Vec<String> {
     if !lines.is_empty() && results.points.len() > shown.len() {
         lines.push(pen.paint(DIM, &format!("… and {} more", results.points.len() - shown.len())));
     }
-    for sentence in [legend(ranking, &lines), ranking.constants()].into_iter().flatten() {
+    for sentence in
+        [legend(ranking, &lines), dropped_metrics(ranking, &lines), ranking.constants()].into_iter().flatten()
+    {
         lines.extend(wrapped(&sentence, width));
     }
     lines
+}
+
+fn has_column(table: &[String], heading: &str) -> bool {
+    table.iter().flat_map(|line| line.split([' ', '\u{1b}'])).any(|word| word == heading)
+}
+
+/// Names the metrics of the study that differ between its configurations, and for which `table` has no room.
+fn dropped_metrics(ranking: &Ranking, table: &[String]) -> Option<String> {
+    let measured = ranking.columns().into_iter().filter(|metric| *metric < ranking.measured);
+    let names = measured.map(|metric| ranking.results.metrics[metric].label());
+    let dropped = Vec::from_iter(names.filter(|name| !has_column(table, name)));
+
+    (!dropped.is_empty()).then(|| format!("A wider terminal also shows {}.", format::list(&dropped, ROWS_MAX)))
 }
 
 /// Explains the metrics of the whole run that head a column of `table`.
@@ -153,8 +168,7 @@ fn legend(ranking: &Ranking, table: &[String]) -> Option<String> {
     for metric in ranking.columns().into_iter().map(|metric| &ranking.results.metrics[metric]) {
         let name = metric.label();
         let words = format::prose_name(&name);
-        let is_shown = table.iter().flat_map(|line| line.split([' ', '\u{1b}'])).any(|word| word == name);
-        if is_shown && words != name && metric.kind == "run" {
+        if has_column(table, &name) && words != name && metric.kind == "run" {
             meanings.push(format!("{name} is the {words}"));
         }
     }

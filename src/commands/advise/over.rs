@@ -119,7 +119,7 @@ fn design(design: &EstimatedDesign, minutes: f64) -> Design {
         set: design.settings(),
         verdict: design.verdict,
         reason: (design.verdict != Verdict::Pass)
-            .then(|| reports::availability::first_reason(&design.checks, &design.conditions))
+            .then(|| reports::availability::reasons(&design.checks, &design.conditions))
             .flatten(),
         availability: 1.0 - design.unavailability,
         downtime_min: design.unavailability * minutes,
