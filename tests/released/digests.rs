@@ -50,10 +50,12 @@ fn library_scenarios_keep_the_digests_of_earlier_releases() {
     let recorded = [
         include_str!("../fixtures/format-3-afe42d22/digests.txt"),
         include_str!("../fixtures/format-3-c19037f3/digests.txt"),
+        include_str!("../fixtures/format-3-0.4.0/digests.txt"),
     ];
-    let lines = std::collections::BTreeSet::from_iter(recorded.iter().flat_map(|text| text.lines()));
-    for line in sampled("scenarios", lines) {
-        let [name, expected, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+    // The last column is the hash of the summary, which differs between releases with the same digest.
+    let lines = recorded.iter().flat_map(|text| text.lines()).map(|line| line.rsplit_once(' ').unwrap().0);
+    for line in sampled("scenarios", std::collections::BTreeSet::from_iter(lines)) {
+        let (name, expected) = line.split_once(' ').unwrap();
         assert_eq!(digest_of_binary(name, &["replications=1"]), expected, "{name}");
     }
 }

@@ -21,6 +21,12 @@ mod c19037f3 {
     include!("../fixtures/format-3-c19037f3/api/mod.rs");
 }
 
+/// What version 0.4.0 added to the offered API.
+#[allow(warnings, clippy::all, clippy::disallowed_methods, reason = "generated code")]
+mod v0_4_0 {
+    include!("../fixtures/format-3-0.4.0/api/mod.rs");
+}
+
 mod support {
     /// Loads a built-in scenario through the released function.
     pub(crate) fn load(name: &str, overrides: &[&str]) -> scenarios::Loaded {

@@ -15,7 +15,7 @@ fn fixtures() -> PathBuf {
 
 /// Lists the storage format number and folder name of each set of fixtures, starting at format `first`.
 fn formats(first: u32) -> impl Iterator<Item = (u32, String)> {
-    let others = ["c506e471", "afe42d22", "c19037f3"].map(|writer| (3, format!("format-3-{writer}")));
+    let others = ["c506e471", "afe42d22", "c19037f3", "0.4.0"].map(|writer| (3, format!("format-3-{writer}")));
     (first..=CURRENT).map(|format| (format, format!("format-{format}"))).chain(others)
 }
 
@@ -97,12 +97,16 @@ fn shards_of_an_earlier_release_merge_to_the_results_that_it_recorded() {
 
 #[test]
 fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
-    for (_, name) in formats(1) {
+    for (format, name) in formats(1) {
         let scratch = copy_of("resume", &name);
         scratch.expect(0, "sweep study.ron --out fresh");
+        // The fixtures of the newest release can come from this very simulator. Format 1 stores no plan.
+        let sources = |folder: &str| json(&scratch, &format!("{folder}/cells/plan.json"))["sources"].take();
+        let is_from_this_build = format > 1 && sources("shard-1") == sources("fresh");
+
         let output = scratch.expect(0, "sweep study.ron --out shard-1");
         assert_eq!(scratch.read("shard-1/study.json"), scratch.read("fresh/study.json"));
-        assert!(output.contains("simulated again"), "the fixtures come from other simulators: {output}");
+        assert_eq!(output.contains("simulated again"), !is_from_this_build, "{output}");
         let compared: Value = serde_json::from_str(&scratch.expect(0, "compare sweep fresh --format json")).unwrap();
         assert_eq!(compared["comparisons"].as_array().unwrap().len(), 6, "three metrics at two points");
         assert_eq!(compared["points"][1]["estimates"], json(&scratch, "sweep/study.json")["points"][1]["estimates"]);

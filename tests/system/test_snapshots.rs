@@ -108,6 +108,16 @@ fn the_snapshot_of_a_shop_with_twelve_services_is_short() {
 }
 
 #[test]
+fn a_snapshot_of_release_0_4_accepts_another_seed_and_catches_a_change() {
+    let scratch = Scratch::new("snapshot-0-4", "shop.ron", &SHOP.replace("seed: 1", "seed: 2"));
+    scratch.write("snapshots/shop.test.snap", include_str!("../fixtures/inputs/shop-0.4.0.test.snap"));
+    scratch.expect(0, "test --cap 16");
+
+    scratch.write("shop.ron", &SHOP.replace("200ms", "240ms"));
+    assert!(scratch.expect(4, "test --cap 16").contains("snapshot: users.latency.p50: "));
+}
+
+#[test]
 fn a_snapshot_of_release_0_3_is_compared_by_its_own_rules_with_a_hint() {
     let scratch = Scratch::new("snapshot-0-3", "shop.ron", SHOP);
     scratch.write("snapshots/shop.test.snap", include_str!("../fixtures/inputs/shop-c19037f3.test.snap"));
