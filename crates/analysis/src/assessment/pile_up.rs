@@ -1,6 +1,8 @@
 //! Detects requests and messages that arrive faster than they complete. A short run can end before that overload
 //! violates any check.
 
+use std::collections::BTreeSet;
+
 use gameday_engine::measure::Readings;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
@@ -65,13 +67,14 @@ impl PileUp {
         }
 
         let overloaded = without_headroom(layout.scenario, inputs, values);
+        let busy = BTreeSet::from_iter(saturated(values, CONSUMER_SATURATED));
         let mut serving_requests = overloaded.clone();
         let mut found = Vec::new();
         for (id, (name, component)) in (0..).map(ComponentId).zip(&layout.scenario.components) {
             let Some(consumer) = component_signals::consumer(layout, id) else { continue };
             let readings = component_signals::Readings { measure: &replication.measure, id };
             let consumer = layout.scenario.services.get_index(usize::from(consumer.0)).map(|(name, _)| name);
-            let is_plausible = saturated(values, CONSUMER_SATURATED).any(|service| Some(service) == consumer);
+            let is_plausible = consumer.is_some_and(|name| busy.contains(name));
             let lacks_headroom = consumer.is_some_and(|name| overloaded.contains(&name));
             serving_requests.retain(|name| Some(*name) != consumer);
             for signal in component.harms() {
