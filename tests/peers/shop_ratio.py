@@ -33,7 +33,9 @@ def instructions(*command: str | Path) -> int:
 def write_scenario(folder: Path, minutes: int) -> Path:
     scenario = folder / "shop.ron"
     settings = f'duration: "{minutes}min", sample_every: "2s"'
-    scenario.write_text(re.sub(r'duration: "\w+"', settings, SHOP.read_text(), count=1))
+    # The loop leaves out replication, so the followers must use no CPU.
+    text = SHOP.read_text().replace("Database()", 'Database(replication: Leader(apply: "0s"))')
+    scenario.write_text(re.sub(r'duration: "\w+"', settings, text, count=1))
     return scenario
 
 
