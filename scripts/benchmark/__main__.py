@@ -1,7 +1,6 @@
 """Measures this build beside the release c19037f3 and other simulation engines, and prints Markdown tables.
 
-Times are wall-clock medians of interleaved runs. Use an idle Linux or macOS machine. Counting instructions needs
-Valgrind.
+Times are medians of interleaved runs. Use an idle Linux or macOS machine. Counting instructions needs Valgrind.
 """
 
 import argparse
@@ -39,8 +38,8 @@ def main() -> None:
         parser.error(f"the manual has no line {manual_tables.marker(missing[0]).strip()}")
     if arguments.rounds < 1:
         parser.error("--rounds must be at least 1")
-    if "instructions" in names and not shutil.which("valgrind"):
-        sys.exit("the table `instructions` needs Valgrind: install it, or name the other tables")
+    if (counted := [name for name in names if name in tables.COUNTED]) and not shutil.which("valgrind"):
+        sys.exit(f"Valgrind is not installed: install it, or leave out the tables {', '.join(counted)}")
     binary = (arguments.build or build(ROOT, "gameday", "--features", "full")).resolve()
     baseline = (arguments.baseline or build_baseline(".", "gameday")).resolve()
     for name in names:

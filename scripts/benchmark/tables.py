@@ -3,6 +3,7 @@
 import re
 import statistics
 import subprocess
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -127,7 +128,7 @@ def overhead(setup: Setup) -> None:
 
 def budgets(setup: Setup) -> None:
     header("Command", "Services", "Budget", "Took")
-    for verb, services, budget in [("advise", 200, "1min"), ("advise", 1_000, "2s"), ("search", 1_000, "2s")]:
+    for verb, services, budget in [("advise", 200, "1min"), ("advise", 1_000, "10s"), ("search", 1_000, "10s")]:
         scenario = System(services=services, rate=10, is_failing=verb == "advise").write(setup.scratch)
         check = ["--expect", "run.ok_share > 99%"] if verb == "search" else []
         row(f"`{verb}`", f"{services:,}", budget, run([setup.build, verb, scenario, "--budget", budget, *check])[0])
@@ -338,6 +339,8 @@ def interruption(setup: Setup) -> None:
     ]
     for verb, name, arguments in cases:
         waits = [sessions.time_to_stop([setup.build, verb, *arguments], after) for after in (0.3, 1, 2.5, 5)]
+        if all(wait is None for wait in waits):
+            sys.exit(f"`{verb}` of {name} ended before it could be interrupted")
         row(f"`{verb}`", name, f"{max(wait or 0 for wait in waits):.1f} s")
 
 
@@ -379,7 +382,7 @@ def feedback(setup: Setup) -> None:
     shop = setup.write("shop.ron", (systems.ROOT / "tests/fixtures/composition/shop.ron").read_text())
     template = setup.write("service.ron", (systems.ROOT / "src/templates/service.ron").read_text())
     peak = systems.ROOT / "scenarios/black-friday.ron"
-    for name, file in [("`black-friday`", peak), ("the shop", shop), ("the template `service`", template)]:
+    for name, file in [("`black-friday`", peak), ("a shop with experiments", shop), ("the template `service`", template)]:
         tests: list[Command] = [
             [setup.build, "test", file, "--out", setup.scratch / f"{file.stem}-{number}"]
             for number in range(setup.rounds)
@@ -387,6 +390,9 @@ def feedback(setup: Setup) -> None:
         first, second = (usage.seconds for usage in medians([[run(own)[0], run(own)[0]] for own in tests]))
         row(f"A second `test` of {name}", f"{second:.3g}", "The first", f"{first:.3g}", f"{second / first:.2g}")
 
+
+# The tables that count instructions.
+COUNTED = {"instructions", "scripts", "custom", "hosting"}
 
 TABLES: dict[str, Callable[[Setup], None]] = {
     "runs": runs,
