@@ -50,6 +50,7 @@ mod scrape_targets;
 mod sidecar;
 mod startup_dependencies;
 mod stateful_sets;
+mod stranded_pods;
 pub(crate) mod system_status;
 mod taint_eviction;
 mod termination;
@@ -236,6 +237,7 @@ pub(crate) struct Cluster {
     /// The services whose containers are not restarted.
     stay_down: Vec<ServiceId>,
     stateful: stateful_sets::StatefulSets,
+    stranded: stranded_pods::StrandedPods,
     remediation: Remediation,
     seed: Seed,
 }
@@ -343,6 +345,7 @@ impl Cluster {
             evict_unready: Vec::new(),
             stay_down: Vec::new(),
             stateful: stateful_sets::StatefulSets::default(),
+            stranded: stranded_pods::StrandedPods::default(),
             remediation: Remediation::default(),
             free_nodes: Vec::new(),
             seed,

@@ -318,6 +318,7 @@ impl World {
         self.cluster.release_containers(cx, &mut self.servers, pod);
         self.cluster.unschedule(cx, pod);
         self.cluster.stop_probing(cx, pod);
+        self.cluster.abandon_volume(cx.now, pod);
         self.set_ready(cx, pod, false);
         let place = self.place_of(pod);
         let record = &self.cluster.pods[pod];

@@ -536,7 +536,7 @@ fn a_cut_during_a_copy_does_not_decide_whether_it_overflows() {
 }
 
 #[test]
-fn a_new_pod_does_not_get_the_volume_of_a_lost_node_while_its_shard_has_no_leader() {
+fn a_new_pod_does_not_get_the_volume_of_a_lost_node_while_it_cannot_copy_its_shard() {
     let settings = [
         "duration=25min",
         "services.redis.stateful=None",
@@ -551,8 +551,24 @@ fn a_new_pod_does_not_get_the_volume_of_a_lost_node_while_its_shard_has_no_leade
     let followers = r#"faults[0].target=(component: "data", member: Follower, count: 2)"#;
     let scaling = r#"actions=[(do: Scale(service: "redis", to: 4), when: At("2min")),
         (do: Scale(service: "redis", to: 3), when: At("9min"))]"#;
+    let quorum = "components.data.replication=Quorum()";
+    let single = ["services.redis.replicas=1", "components.data.replication=Leader()"];
+    let forced = r#"actions=[(do: ForceDeletePods, when: At("4min"))]"#;
+    let reads = [r#"services.redis.endpoints.set=[Use(of: "data")]"#, "services.redis.replicas=1", single[1], forced];
+    let cut = r#"faults=[(what: Partition, target: (zone: 0), when: At("1min"), lasts: "20min")]"#;
+    let slow_stop = r#"services.redis.pod=(termination: (pre_stop: "20s"))"#;
     // The pod is replaced after 6 minutes, and the node returns after 20.
-    let cases: [(&[&str], f64); 7] = [
+    let cases: [(&[&str], f64); 17] = [
+        (&single, 20.0),
+        (&[single[0], single[1], "cluster.node_lifecycle.out_of_service_after=1min"], 2.0),
+        (&[single[0], single[1], forced], 9.0),
+        (&[manual, forced], 9.0),
+        (&reads, 9.0),
+        (&[&reads[..], &[r#"regions={ "eu": (zones: 1) }"#]].concat(), 9.0),
+        (&[single[0], single[1], cut], 20.0),
+        (&[single[0], single[1], cut, slow_stop], 20.0),
+        (&[quorum, all_nodes], 20.0),
+        (&[quorum, r#"faults[0].target=(service: "redis", count: 2)"#], 5.75),
         (&["components.data.replication.failover=Raft()", followers], 20.0),
         (&[manual, scaling], 20.0),
         (&[r#"components.data.replication.failover=After("15min")"#], 15.0),

@@ -75,6 +75,30 @@ fn without_replicas_a_third_of_the_partitions_goes_offline() {
 }
 
 #[test]
+fn a_new_pod_does_not_get_the_volume_of_a_lost_node_while_it_cannot_copy_its_partitions() {
+    let loss = on_pod("kafka", "LoseNodes", 0, "20min");
+    let settings = ["duration=25min", "services.kafka.stateful=None", "workloads.users.rate=1/s", &loss];
+    let unreplicated = "components.log.replication=()";
+    let forced = r#"actions=[(do: ForceDeletePods, when: At("4min"))]"#;
+    let crash = loss
+        .replace(")]", r#"), (what: Crash, target: (service: "kafka", pod: 1), when: At("10min"), lasts: "5min")]"#);
+    // The pod is replaced after 6 minutes, and the node returns after 20.
+    let cases: [(&[&str], &str, f64); 5] = [
+        (&[unreplicated, &crash], "offline", 4.0 * 25.0),
+        (&[unreplicated], "offline", 4.0 * 20.0),
+        (&[unreplicated, forced], "offline", 4.0 * 9.0),
+        (&[r#"components.log=Queue(to: "billing", host: "kafka")"#], "offline", 20.0),
+        (&[], "under_replicated", 12.0 * 6.0),
+    ];
+
+    for (changes, metric, partition_minutes) in cases {
+        let results = kafka(&[&settings[..], changes].concat());
+        near(of_log(&results, metric) * 25.0, partition_minutes, 0.05);
+        assert_eq!(of_log(&results, "lost"), 0.0, "{changes:?}");
+    }
+}
+
+#[test]
 fn a_graceful_stop_hands_over_the_partitions() {
     assert_eq!(failed(&kafka(&[ROLLING_RESTART])), 0.0);
     assert!(failed(&kafka(&[ROLLING_RESTART, "components.log.replication.hand_over=false"])) > 2_000.0);

@@ -75,6 +75,7 @@ impl Cluster {
 
     /// Records that a pod's node has stopped without unmounting its volume. A local disk needs no detachment.
     pub(crate) fn strand_volume(&mut self, pod: PodId, node: NodeId) {
+        self.stranded.add(node, pod);
         if self.claim(pod).is_some_and(|(volume, _)| volume.scope != VolumeScope::Node) {
             self.claim_mut(pod).into_iter().for_each(|claim| claim.strand(node));
         }
@@ -83,6 +84,8 @@ impl Cluster {
     /// Frees the volumes attached to a node that has recovered or been marked out of service. Returns the pods that
     /// were waiting for those volumes.
     pub(crate) fn release_volumes(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> Vec<PodId> {
+        self.stranded.release(node);
+
         let mut freed = Vec::new();
         for (&head, running) in &mut self.stateful.sets {
             for (&ordinal, claim) in &mut running.claims {

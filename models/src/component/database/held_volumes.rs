@@ -1,11 +1,10 @@
-//! Keeps the volume of a replica on its lost node while its shard has no leader.
+//! Keeps the volume of a replica on its lost node while a new pod could not copy the shard.
 //!
 //! A Deployment replaces the pod of a lost node after about six minutes. A real volume stays attached to that node, so
-//! the new pod can only copy the shard from its leader. Without a leader, it waits for a failover, or until the old pod
-//! is removed. Otherwise it would cut a slow failover short, or restore a lost majority.
+//! the new pod can only copy the shard from another replica. If none can serve that copy, it waits for a failover or
+//! for the volume. Otherwise it would cut a slow failover short, or restore a lost majority or the only replica.
 //!
-//! Not modelled: the time of that copy. The volume of a shard's only replica moves at once, as a provider's does, and
-//! so do those of leaderless replication.
+//! Not modelled: the time of that copy.
 
 use gameday_algorithms::ids::ReplicaId;
 use sim_core::{SimDuration, Time};
@@ -19,50 +18,53 @@ use crate::component::Env;
 /// How often a waiting replica looks for a volume, because no event tells a component that a pod was removed.
 const LOOK_EVERY_SECONDS: u64 = 5;
 
+/// When a pod that waits for a volume next looks for one.
+pub(in crate::component) fn next_look_for_volume(now: Time) -> Time {
+    let looks = now.as_secs_f64() as u64 / LOOK_EVERY_SECONDS;
+    Time::ZERO + SimDuration::from_secs((looks + 1) * LOOK_EVERY_SECONDS)
+}
+
 impl Shard {
     /// When the replicas that wait for a volume look again.
     pub(super) fn next_look_for_volumes(&self, now: Time) -> Option<Time> {
-        if self.without_volume.is_empty() {
-            return None;
-        }
+        (!self.without_volume.is_empty()).then(|| next_look_for_volume(now))
+    }
 
-        let looks = now.as_secs_f64() as u64 / LOOK_EVERY_SECONDS;
-        Some(Time::ZERO + SimDuration::from_secs((looks + 1) * LOOK_EVERY_SECONDS))
+    /// Whether a new member could copy the shard now.
+    fn admits_members(&self, now: Time, settings: &Replication) -> bool {
+        let synced = self.synced_members(now).count();
+        let Replication::Leader(leader) = settings else { return synced > 0 };
+
+        // A Raft group cannot add a member without a majority.
+        let lacks_majority = matches!(leader.failover, Failover::Raft(_)) && 2 * synced <= self.members.iter().count();
+        synced > 0 && self.replication.is_serving(now, &self.members) && !lacks_majority
     }
 }
 
 impl Data {
     /// Whether no other pod can have the volume of `member` now.
     pub(super) fn holds_volume(&self, env: &Env<'_, '_>, number: u16, member: &Member) -> bool {
-        let Replication::Leader(leader) = &self.settings.replication else { return false };
         let shard = &self.shards[usize::from(number)];
-        let replicas = shard.members.iter().count();
-        let is_on_lost_node =
-            member.pod.is_some() && env.pod_of(member.replica) == member.pod && env.has_vanished(member.replica);
-
-        // A Raft group cannot add a member without a majority.
-        let lacks_majority =
-            matches!(leader.failover, Failover::Raft(_)) && 2 * shard.synced_members(env.now).count() <= replicas;
-        let admits_members = shard.replication.is_serving(env.now, &shard.members) && !lacks_majority;
-        self.settings.volumes && is_on_lost_node && replicas > 1 && !admits_members
+        self.settings.volumes && member.is_stranded(env) && !shard.admits_members(env.now, &self.settings.replication)
     }
 
-    /// Whether `replica` is in a new pod, and all the volumes that it could take over are held.
+    /// Whether `replica` is in a new pod, and all the volumes that it could take over are held. A pod that has the
+    /// replica id of a removed one waits for that one's volume, so that no two members have the same id.
     pub(super) fn must_wait_for_volume(&self, env: &Env<'_, '_>, number: u16, replica: ReplicaId) -> bool {
         let shard = &self.shards[usize::from(number)];
         let members = || shard.members.iter().map(|(_, member)| member);
         let has_own = members().any(|member| member.replica == replica && member.pod == env.pod_of(replica));
-        let mut left = members().filter(|member| !member.is_up && member.is_gone(env)).peekable();
+        let left = || members().filter(|member| !member.is_up && member.is_gone(env));
+        let is_held = |member: &Member| self.holds_volume(env, number, member);
 
-        !has_own && left.peek().is_some() && left.all(|member| self.holds_volume(env, number, member))
+        let are_all_held = left().next().is_some() && left().all(is_held);
+        !has_own && (are_all_held || left().any(|member| member.replica == replica && is_held(member)))
     }
 
-    /// Handles the exit of a replica. If it waited for a volume, one that has no data yet waits in its place.
+    /// Handles the exit of a replica that waited for a volume. One that has no data yet waits in its place.
     pub(super) fn stop_waiting_for_volume(&mut self, env: &mut Env<'_, '_>, number: u16, replica: ReplicaId) {
         let Shard { members, replication, without_volume, .. } = &mut self.shards[usize::from(number)];
-        if !without_volume.remove(&replica) {
-            return;
-        }
+        without_volume.remove(&replica);
 
         let empty = members.iter().find(|(id, member)| member.is_up && !replication.is_whole(env.now, *id));
         if let Some((id, &Member { replica: successor, is_early: true, .. })) = empty {
@@ -74,9 +76,11 @@ impl Data {
     /// Adds the waiting replicas for which a volume has become free.
     pub(super) fn attach_volumes(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let index = usize::from(number);
-        while let Some(&replica) = self.shards[index].without_volume.first()
-            && !self.must_wait_for_volume(env, number, replica)
-        {
+        for replica in self.shards[index].without_volume.clone() {
+            if self.must_wait_for_volume(env, number, replica) {
+                continue;
+            }
+
             self.shards[index].without_volume.remove(&replica);
             self.join(env, replica);
 

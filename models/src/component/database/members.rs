@@ -43,6 +43,11 @@ impl Member {
         env.is_gone(self.replica, self.identity) || env.pod_of(self.replica) != self.pod
     }
 
+    /// Whether its volume is still attached to a lost node, so that no other pod can mount it.
+    pub(in crate::component) fn is_stranded(&self, env: &Env<'_, '_>) -> bool {
+        self.pod.is_some_and(|pod| env.is_volume_stranded(self.place, pod))
+    }
+
     /// Whether its process is running and not paused.
     pub fn runs(&self, env: &Env<'_, '_>) -> bool {
         self.is_up && !env.is_paused(self.replica)

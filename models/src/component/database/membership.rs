@@ -43,7 +43,8 @@ impl Data {
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let member = members.get_mut(copy).expect("the entry was just looked up");
         member.is_up = false;
-        let is_gone = member.is_gone(env);
+        let stopped = *member;
+        let is_gone = stopped.is_gone(env);
         if !replication.keeps_place(copy, self.settings.volumes || !is_gone) {
             return self.remove_member(env, number, copy);
         }
@@ -53,9 +54,15 @@ impl Data {
 
         let successor =
             members.iter().find(|(_, member)| member.is_up && member.is_early).map(|(id, member)| (id, *member));
-        if let Some((id, successor)) = successor {
-            self.remove_member(env, number, id);
-            *self.shards[usize::from(number)].members.get_mut(copy).expect("the member with the volume exists") =
+        let Some((id, successor)) = successor else { return };
+        let must_wait = !replication.is_whole(env.now, id) && self.holds_volume(env, number, &stopped);
+        self.remove_member(env, number, id);
+
+        let Shard { members, without_volume, .. } = &mut self.shards[usize::from(number)];
+        if must_wait {
+            without_volume.insert(successor.replica);
+        } else {
+            *members.get_mut(copy).expect("the member with the volume exists") =
                 Member { is_early: false, ..successor };
         }
     }

@@ -15,7 +15,7 @@
 pub mod backup;
 mod copying;
 pub mod failover;
-mod held_volumes;
+pub(super) mod held_volumes;
 pub mod leaderless;
 pub mod log_replication;
 pub(super) mod members;
@@ -452,9 +452,10 @@ impl Data {
     /// The shard member that a task reads or writes. `None` if the data is unavailable, or the schema is incompatible
     /// with the calling service's version.
     fn copy(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<CopyId> {
-        let Shard { members, is_lost, is_dropped, .. } = &self.shards[usize::from(env.shard(user.replica).1)];
+        let number = env.shard(user.replica).1;
+        let Shard { members, is_lost, is_dropped, without_volume, .. } = &self.shards[usize::from(number)];
         let is_away = *is_lost || *is_dropped || self.archive.as_ref().is_some_and(Archive::is_restoring);
-        members.on(user.replica).filter(|_| !is_away && self.fits(env, user))
+        members.on(user.replica).filter(|_| !is_away && !without_volume.contains(&user.replica) && self.fits(env, user))
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
@@ -702,13 +703,14 @@ impl ComponentModel for Data {
             return;
         }
         let leads = self.leads(env, number, replica);
+        let is_waiting = self.shards[usize::from(number)].without_volume.contains(&replica);
         match event {
             ProcessEvent::Listens if self.must_wait_for_volume(env, number, replica) => {
                 self.shards[usize::from(number)].without_volume.insert(replica);
             }
-            ProcessEvent::Leads if self.shards[usize::from(number)].without_volume.contains(&replica) => {
-                env.depose(replica);
-            }
+            ProcessEvent::Leads if is_waiting => _ = env.depose(replica),
+            ProcessEvent::Leaves | ProcessEvent::Follows if is_waiting => return,
+            ProcessEvent::Ended if is_waiting => self.stop_waiting_for_volume(env, number, replica),
             ProcessEvent::Listens => {
                 self.join(env, replica);
                 self.plan_backups(env);
@@ -730,7 +732,6 @@ impl ComponentModel for Data {
                 }
             }
             ProcessEvent::Ended => {
-                self.stop_waiting_for_volume(env, number, replica);
                 self.stop(env, number, replica);
                 self.archive.iter_mut().for_each(|archive| archive.ended(replica));
                 if leads {
@@ -836,6 +837,7 @@ impl ComponentModel for Data {
             match &mut eligible {
                 EligibleReplicas::Any => eligible = EligibleReplicas::AllBut(vec![*replica]),
                 EligibleReplicas::AllBut(unfit) => unfit.push(*replica),
+                EligibleReplicas::Only(only) if only == replica => eligible = EligibleReplicas::Nobody,
                 EligibleReplicas::Only(_) | EligibleReplicas::Nobody => {}
             }
         }

@@ -6,9 +6,10 @@
 use gameday_algorithms::ids::{ComponentId, ReplicaId};
 use sim_core::{SimDuration, Time};
 
-use super::partition::Truncation;
+use super::partition::{Partition, Truncation};
 use super::settings::Acks;
 use super::{CONTROLLER_TIMER, FAILOVERS, HostedLog, LOST, OFFLINE, UNDER_REPLICATED};
+use crate::component::database::held_volumes::next_look_for_volume;
 use crate::component::database::members::Member;
 use crate::component::{Env, ProcessEvent};
 use crate::requests::attribution::Mechanism;
@@ -33,6 +34,10 @@ pub(super) struct Broker {
 }
 
 impl Broker {
+    fn is_up(&self) -> bool {
+        self.member.is_some_and(|member| member.is_up)
+    }
+
     /// Its replica, if the registered process runs.
     pub(super) fn running(&self, env: &Env<'_, '_>) -> Option<ReplicaId> {
         self.member.filter(|member| member.runs(env) && !self.has_exited).map(|member| member.replica)
@@ -63,16 +68,35 @@ impl HostedLog {
         } else {
             self.spares.push(replica);
         }
+    }
 
-        while let Some(number) = self.spares.first().and_then(|spare| self.free_place(*spare)) {
-            let spare = self.spares.remove(0);
-            self.start_broker(env, number, spare);
+    /// Makes brokers of the pods that wait for a place.
+    fn place_spares(&mut self, env: &Env<'_, '_>) {
+        for spare in std::mem::take(&mut self.spares) {
+            match self.free_place(env, spare) {
+                Some(number) => self.start_broker(env, number, spare),
+                None => self.spares.push(spare),
+            }
         }
     }
 
-    /// The broker that a pod without an ordinal becomes: the one that it was before, or else any that is down.
-    fn free_place(&self, replica: ReplicaId) -> Option<usize> {
-        let is_free = |number: &usize| self.brokers[*number].member.is_none_or(|member| !member.is_up);
+    /// Whether a broker's volume is attached to a lost node, and a new pod could not copy its partitions instead.
+    fn holds_volume(&self, env: &Env<'_, '_>, number: usize) -> bool {
+        let is_stranded = self.brokers[number].member.is_some_and(|member| member.is_stranded(env));
+        let lacks_source = |partition: &Partition| {
+            let source = partition.leader().and_then(|leader| self.brokers[leader].running(env));
+            partition.index_of(number).is_some() && source.is_none()
+        };
+        self.rules.replication.volumes
+            && is_stranded
+            && (!self.finds_controller(env) || self.partitions.iter().any(lacks_source))
+    }
+
+    /// The broker that a pod without an ordinal becomes: the one that it was before, or else any whose pod is gone.
+    fn free_place(&self, env: &Env<'_, '_>, replica: ReplicaId) -> Option<usize> {
+        let is_left = |member: Member| !member.is_up && (member.replica == replica || member.is_gone(env));
+        let is_free =
+            |number: &usize| self.brokers[*number].member.is_none_or(is_left) && !self.holds_volume(env, *number);
         let is_another = |number: &usize| self.brokers[*number].member.is_none_or(|member| member.replica != replica);
         (0..self.brokers.len()).filter(is_free).min_by_key(is_another)
     }
@@ -131,6 +155,7 @@ impl HostedLog {
 
     /// Brings the brokers, the partitions and the clients up to date with the processes, the network and the time.
     pub(in crate::component) fn review(&mut self, env: &mut Env<'_, '_>) {
+        self.place_spares(env);
         self.has_controller = self.finds_controller(env);
         let wants_preferred = self.rebalance.take_if(|time| *time <= env.now).is_some();
         if self.has_controller {
@@ -262,7 +287,9 @@ impl HostedLog {
 
         let unfenced = self.brokers.iter().filter(|broker| !broker.is_fenced && self.has_controller);
         let fencings = unfenced.filter_map(|broker| broker.fenced_from);
-        let next = fencings.chain(self.lag_check).chain(self.rebalance).min();
+        let awaits_volume = !self.spares.is_empty() && !self.brokers.iter().all(Broker::is_up);
+        let look = awaits_volume.then(|| next_look_for_volume(env.now));
+        let next = fencings.chain(look).chain(self.lag_check).chain(self.rebalance).min();
         self.timer.set(env, next, CONTROLLER_TIMER);
     }
 }

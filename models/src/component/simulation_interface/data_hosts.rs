@@ -102,6 +102,11 @@ impl Env<'_, '_> {
         self.servers[replica].pod
     }
 
+    /// Whether the volume of a pod that ran in `place` is still attached to a lost node.
+    pub(in crate::component) fn is_volume_stranded(&self, place: Place, pod: PodId) -> bool {
+        self.cluster.is_volume_stranded(self.now, place.node, pod)
+    }
+
     /// The number of a replica's pod, if it belongs to a StatefulSet.
     pub(in crate::component) fn ordinal_of(&self, replica: ReplicaId) -> Option<u32> {
         let pod = self.cluster.pod(self.servers[replica].pod?)?;
