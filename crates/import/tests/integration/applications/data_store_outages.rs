@@ -115,8 +115,10 @@ fn kafka_fails_and_recovers() {
 
 #[test]
 fn callers_reconnect_to_the_replacement_pod_after_a_permanent_node_loss() {
+    // The taint frees the volume of the lost node.
+    let taint = "cluster.node_lifecycle.out_of_service_after=5min";
     for store in [POSTGRES, HIKARI, REDIS, RABBITMQ] {
-        let results = system(store, "Deployment").run(&["duration=10min", &fault("LoseNodes", "store")]);
+        let results = system(store, "Deployment").run(&["duration=10min", taint, &fault("LoseNodes", "store")]);
         assert_eq!(flaws(&results, 520.0), [""; 0], "{store:?}");
     }
 }
