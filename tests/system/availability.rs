@@ -112,6 +112,16 @@ fn advice_for_a_year_names_the_top_cause_and_a_design_that_passes() {
 }
 
 #[test]
+fn advice_for_a_year_gives_every_check_that_a_design_misses() {
+    let scratch = scratch("reasons");
+    let checks = r#"good: "99.9%"), (slo: "users", good: "99.95%", within: "1s")]"#;
+    scratch.write("two.ron", &API.replace("replicas: 2", "replicas: 1").replace(r#"good: "99.9%")]"#, checks));
+
+    let text = scratch.expect(0, "advise two.ron --over 1y --vary faults[0].lasts=5min --format json");
+    assert!(text.contains("(target: at least 99.9%). Also: users SLO"), "{text}");
+}
+
+#[test]
 fn advice_leaves_a_provider_alone_and_says_that_it_has_no_remedy() {
     let scratch = scratch("provider");
     scratch.write("provider.ron", &API.replace("replicas: 2", r#"replicas: 1, sla: (uptime: "99.99%")"#));

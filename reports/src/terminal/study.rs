@@ -290,6 +290,13 @@ mod tests {
     }
 
     #[test]
+    fn a_narrow_table_names_the_metrics_that_it_leaves_out() {
+        let narrow = study(&tied(), 40, false).replace('\n', " ");
+        assert!(narrow.contains("A wider terminal also shows good_share."), "{narrow}");
+        assert!(!study(&tied(), 100, false).contains("A wider terminal"));
+    }
+
+    #[test]
     fn confidence_interval_that_includes_a_constraint_limit_is_flagged() {
         let text = study_with_constraints(&tied(), &[Constraint::new("good_share > 99%", 1, 99.0)], 100, false);
         insta::assert_snapshot!(text, @r"
