@@ -92,14 +92,13 @@ impl Replay {
             self.sim = nearest.clone();
         }
         let scenario = &branch.loaded.scenario;
-        let stop = AtomicBool::new(false);
         let checkpoints = (CLONED_SERVICES / scenario.services.len().max(1)).clamp(CHECKPOINTS.0, CHECKPOINTS.1) as u64;
         let is_reached = loop {
             // Stop at the end of each sampling interval, so that the samples and thresholds do not depend on earlier
             // seeks.
             let step_end = (self.now().as_nanos() + 1).next_multiple_of(scenario.step().as_nanos());
             let next = to.min(Time::from_nanos(step_end));
-            let has_arrived = self.advance(next, &stop, should_yield);
+            let has_arrived = self.advance(next, should_yield);
             self.follow_steps(scenario, &mut branch.samples);
             if !has_arrived {
                 break self.sim.is_halted();
@@ -118,8 +117,16 @@ impl Replay {
         is_reached
     }
 
-    fn advance(&mut self, to: Time, stop: &AtomicBool, should_yield: &dyn Fn() -> bool) -> bool {
-        LiveMetrics::run(&mut self.sim, to, stop, &|_| stop.store(should_yield(), Ordering::Relaxed))
+    /// Returns whether `to` was reached. It never stops between two events of the same instant, because the session
+    /// takes everything up to [`now`](Self::now) as simulated.
+    fn advance(&mut self, to: Time, should_yield: &dyn Fn() -> bool) -> bool {
+        let stop = AtomicBool::new(false);
+        if LiveMetrics::run(&mut self.sim, to, &stop, &|_| stop.store(should_yield(), Ordering::Relaxed)) {
+            return true;
+        }
+
+        let now = self.now();
+        LiveMetrics::run(&mut self.sim, now, &AtomicBool::new(false), &|_| {}) && now == to
     }
 
     /// Appends a chart sample for each sampling interval that has ended and is not yet in `samples`.

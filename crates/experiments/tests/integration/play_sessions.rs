@@ -39,6 +39,21 @@ fn a_session_shows_no_failed_or_overdue_requests_for_a_system_that_is_slow_by_de
     assert!(moment["setbacks"] == serde_json::json!([]) && moment["overdue"] == serde_json::json!([]), "{moment}");
 }
 
+#[test]
+fn a_session_that_yields_shows_a_time_only_after_all_its_events() {
+    // 100,000 clients reconnect at the last instant of this run.
+    let digest = |yields: bool| {
+        let mut session = Session::open("reconnect-storm", &["duration=125s".to_owned()]).unwrap();
+        session.apply(Command::GoTo(125.0), &|| yields).unwrap();
+        while session.view(&Value::Null)["moment"].is_null() {
+            session.apply(Command::Advance(0.0), &|| yields).unwrap();
+        }
+        session.view(&Value::Null)["moment"]["digest"].as_str().unwrap().to_owned()
+    };
+
+    assert_eq!(digest(true), digest(false));
+}
+
 fn act(fields: &str) -> Command {
     let list = if fields.starts_with("do:") { List::Actions } else { List::Faults };
     Command::Act { list, name: "added".to_owned(), fields: fields.to_owned() }
