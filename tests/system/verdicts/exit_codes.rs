@@ -152,3 +152,10 @@ fn a_loss_in_few_replications_fails_without_checks() {
     scratch.expect(0, "run s.ron --no-report --reps 1 --allow-inconclusive");
     assert!(scratch.expect(99, "run s.ron --no-report").contains("FAILED (permanent harm)"));
 }
+
+#[test]
+fn a_search_fails_if_the_faults_of_the_scenario_lose_data() {
+    let scratch = Scratch::new("own-faults", "s.ron", super::warm_up::WRITES);
+    let text = scratch.expect(99, r#"search s.ron --runs 4 --set search.faults=["Slow"] --allow-inconclusive"#);
+    assert!(text.contains("data was lost") && text.contains("its own faults"), "{text}");
+}

@@ -12,6 +12,7 @@ mod recommendations;
 mod releases;
 mod sampling;
 mod unknowns;
+mod warm_up;
 
 use serde_json::Value;
 

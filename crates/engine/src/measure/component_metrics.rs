@@ -1,5 +1,6 @@
 //! Aggregates the readings that components and call policies report, according to each reading's kind.
 
+use models::component::HarmSignal;
 use models::metric_spec::{Kind, Reading};
 use models::policy::Report;
 use sim_core::stats::Histogram;
@@ -24,6 +25,9 @@ pub struct ReadingMeter {
     /// The sum for each sampling interval of the warm-up. It is kept only for duration metrics, to show what was normal
     /// before an early incident.
     pub warm_up: Vec<Sum>,
+    /// Whether the metric counts harm that cannot be undone. Such harm outlasts the warm-up, so the events of the
+    /// warm-up count in the first sampling interval after it.
+    is_permanent_harm: bool,
 }
 
 /// A weighted sum of values. For a gauge, a value's weight is how long it lasted. For other metrics, each value has a
@@ -76,8 +80,32 @@ impl PolicyMeter {
 
 impl ReadingMeter {
     pub(crate) fn new(reading: &'static Reading) -> ReadingMeter {
-        let (now, all, spans, level) = Default::default();
-        ReadingMeter { reading, now, all, spans, longest_open: 0, level, steps: Vec::new(), warm_up: Vec::new() }
+        ReadingMeter {
+            reading,
+            now: Sum::default(),
+            all: Sum::default(),
+            spans: Histogram::default(),
+            longest_open: 0,
+            level: (0, Time::ZERO),
+            steps: Vec::new(),
+            warm_up: Vec::new(),
+            is_permanent_harm: false,
+        }
+    }
+
+    /// Creates the meters for the `readings` of a component that declares these `harms`.
+    pub(super) fn of_component(
+        readings: impl Iterator<Item = &'static Reading>,
+        harms: &[HarmSignal],
+    ) -> Vec<ReadingMeter> {
+        let meter = |reading: &'static Reading| {
+            let is_permanent_harm = harms.iter().any(|signal| match signal {
+                HarmSignal::Every { harm, events, .. } => harm.is_permanent() && events.contains(&reading.name),
+                _ => false,
+            });
+            ReadingMeter { is_permanent_harm, ..ReadingMeter::new(reading) }
+        };
+        readings.map(meter).collect()
     }
 
     pub(super) fn record(&mut self, now: Time, value: u64) {
@@ -116,6 +144,10 @@ impl ReadingMeter {
 
     /// Ends a sampling interval. `is_measured` is false if the interval is part of the warm-up.
     pub(super) fn end_step(&mut self, now: Time, is_measured: bool) {
+        if self.is_permanent_harm && !is_measured {
+            return;
+        }
+
         self.integrate_level(now);
         let step = std::mem::take(&mut self.now);
         if is_measured {

@@ -375,8 +375,8 @@ impl Measure {
             chaos: ChaosMeter::new(layout),
             components: scenario
                 .components
-                .keys()
-                .map(|component| scenario.metric_specs(component).map(ReadingMeter::new).collect())
+                .iter()
+                .map(|(name, component)| ReadingMeter::of_component(scenario.metric_specs(name), &component.harms()))
                 .collect(),
             shards: scenario.components.keys().map(|component| shards(scenario, component)).collect(),
             clients: scenario.workloads.values().map(clients).collect(),
@@ -540,5 +540,5 @@ impl Measure {
 fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
     let component = &scenario.components[name];
     let count = scenario.division(name).map_or(0, |division| division.shards);
-    (0..count).map(|_| component.readings_of_shards().iter().map(ReadingMeter::new).collect()).collect()
+    (0..count).map(|_| ReadingMeter::of_component(component.readings_of_shards().iter(), &component.harms())).collect()
 }

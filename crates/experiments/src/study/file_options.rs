@@ -67,7 +67,7 @@ impl Default for Precision {
     }
 }
 
-/// The initial period of each replication that is excluded from all metrics.
+/// The initial period of each replication that is excluded from all metrics except those of lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
 pub enum WarmUp {
     /// A fixed duration. A bare duration is shorthand for this.

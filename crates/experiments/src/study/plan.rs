@@ -40,7 +40,7 @@ pub struct Plan {
     pub groups: Vec<Vec<usize>>,
     /// Whether the configurations in a group are compared pairwise. Otherwise only the best is determined.
     pub compares: bool,
-    /// The simulated time at the start of each run that is excluded from all metrics.
+    /// The simulated time at the start of each run that is excluded from all metrics except those of lost data.
     pub warm_up: SimDuration,
     /// Whether the warm-up was detected automatically.
     pub warm_up_found: bool,

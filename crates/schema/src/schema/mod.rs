@@ -101,7 +101,8 @@ pub struct Scenario {
     pub description: String,
     /// Simulated time per replication.
     pub duration: SimDuration,
-    /// Warm-up period at the start of the run, which is excluded from all metrics. Default: 0s.
+    /// Warm-up period at the start of the run, which is excluded from all metrics except those of lost data.
+    /// Default: 0s.
     #[serde(default)]
     pub warm_up: SimDuration,
     /// Random seed. The same scenario and seed give identical results. Default: 1.
