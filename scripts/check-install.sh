@@ -2,9 +2,8 @@
 # Installs gameday, and tries its main commands in an empty folder outside the checkout, without Rust.
 #
 #   scripts/check-install.sh archive     the release archive and the wheel
-#   scripts/check-install.sh crates      the packaged crates, patched to each other
 #   scripts/check-install.sh git         cargo install --git of the current commit
-#   scripts/check-install.sh plugin      type-checks a copy of tests/plugin against the packaged crates
+#   scripts/check-install.sh plugin      type-checks a copy of tests/plugin outside the checkout
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -35,21 +34,6 @@ try() (
     echo "$1: ok"
 )
 
-# Leaves the shell in the unpacked gameday crate.
-unpack_crates() {
-    (cd "$root" && cargo package --locked --workspace --exclude my-strategies --exclude gameday-page --allow-dirty --no-verify \
-        --target-dir "$work")
-    cd "$work"
-    mkdir .cargo
-    echo '[patch.crates-io]' > .cargo/config.toml
-    for crate in package/*.crate; do
-        tar -xzmf "$crate"
-        folder=$(basename "$crate" .crate)
-        [ "${folder%-*}" = gameday ] || echo "${folder%-*} = { path = '$work/$folder' }" >> .cargo/config.toml
-    done
-    cd gameday-[0-9]*
-}
-
 case ${1:-} in
     archive)
         "$root/scripts/release.sh" "$work/release"
@@ -65,21 +49,14 @@ case ${1:-} in
             [ -s "$file" ] || { echo "the archive lacks $file" >&2; exit 1; }
         done
         ;;
-    crates)
-        unpack_crates
-        cargo build --release --offline --target-dir "$target"
-        mkdir "$work/prefix/bin"
-        cp "$target/release/gameday" "$work/prefix/bin"
-        ;;
     plugin)
         cargo fetch --locked --manifest-path "$root/Cargo.toml"
-        unpack_crates
         mkdir "$work/plugin"
         cp -R "$root/Cargo.lock" "$root"/tests/plugin/{Cargo.toml,shop.ron,src,tests} "$work/plugin"
-        sed -i "s|path = \"../..\"|path = '$PWD'|" "$work/plugin/Cargo.toml"
+        sed -i "s|path = \"../..\"|path = '$root'|" "$work/plugin/Cargo.toml"
         printf '\n[lints.rust]\nwarnings = "deny"\n' >> "$work/plugin/Cargo.toml"
         cd "$work/plugin"
-        # This finds a file or a feature that the packages lack. The plugin's tests run with those of the workspace.
+        # This finds a feature that only the workspace enables. The plugin's tests run with those of the workspace.
         cargo check --all-targets --offline --target-dir "$target"
         exit
         ;;
@@ -88,7 +65,7 @@ case ${1:-} in
         cargo install --locked --git "file://$root" --root "$work/prefix" gameday
         ;;
     *)
-        echo "usage: check-install.sh archive|crates|git|plugin" >&2
+        echo "usage: check-install.sh archive|git|plugin" >&2
         exit 2
         ;;
 esac

@@ -37,7 +37,7 @@ pub(crate) use render::RenderOptions;
 pub(crate) use review::{ReviewArgs, ReviewFormat};
 use sim_core::{Ratio, SimDuration};
 pub(crate) use study::{
-    AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, SweepGate, TuneArgs,
+    AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, SweepGate,
 };
 pub(crate) use suite::{FmtArgs, LspArgs, TestArgs};
 pub(crate) use verify::VerifyArgs;
@@ -124,9 +124,6 @@ pub(crate) enum CliCommand {
     /// Search for faults that violate a goal, and shrink them to a minimal failing scenario
     #[command(after_help = help_examples::SEARCH)]
     Search(SearchArgs),
-    /// Find the parameter values that optimise a goal (see also `advise --vary`)
-    #[command(hide = true)]
-    Tune(TuneArgs),
     /// Validate scenario and study files without running them
     Check(CheckArgs),
     /// Print a scenario with its defaults, units and overrides resolved
@@ -253,7 +250,7 @@ pub(crate) struct RunArgs {
     pub(crate) trace_every: u64,
     /// The start of the run in --export openmetrics, grafana and otlp, such as 2026-11-27T09:00:00Z [default: the start
     /// of the year 2000]
-    #[arg(help_heading = RESULTS, long, alias = "otlp-start", value_name = "TIME", value_parser = unix_nanos)]
+    #[arg(help_heading = RESULTS, long, value_name = "TIME", value_parser = unix_nanos)]
     pub(crate) export_start: Option<u64>,
     /// Write the checks as JUnit XML to this file
     #[arg(help_heading = CHECKS, long, value_name = "FILE")]

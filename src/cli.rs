@@ -60,7 +60,6 @@ fn dispatch(subcommand: &CliCommand, console: &Console) -> anyhow::Result<Exit> 
         CliCommand::Audit(args) => commands::audit::audit(args, console),
         CliCommand::Review(args) => commands::review::review(args, console),
         CliCommand::Search(args) => commands::search::search(args, console),
-        CliCommand::Tune(args) => commands::tune::tune(args, console),
         CliCommand::Check(args) => interrupt::exit_at_once().and_then(|()| commands::check::check(args, console)),
         CliCommand::Explain(args) => commands::explain::explain(args, console),
         CliCommand::List(args) => commands::list::list(args, console),

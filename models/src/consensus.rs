@@ -257,7 +257,6 @@ impl ConsensusGroup {
     }
 
     /// Returns the number of leaders that were elected during the run.
-    #[doc(hidden)]
     pub fn leader_changes(&self) -> u64 {
         self.leader_changes
     }
@@ -462,11 +461,6 @@ impl World {
         self.cluster.consensus_groups().chain(others)
     }
 
-    #[doc(hidden)]
-    pub fn councils(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
-        self.consensus_groups()
-    }
-
     pub(crate) fn consensus_group(&self, id: ConsensusGroupId) -> &ConsensusGroup {
         self.consensus_groups().find(|(other, _)| *other == id).expect("the group exists").1
     }
@@ -649,12 +643,3 @@ impl World {
         }
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ConsensusGroup`")]
-pub use self::ConsensusGroup as Council;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ConsensusGroupId`")]
-pub use self::ConsensusGroupId as CouncilId;
-#[doc(hidden)]
-pub use self::ConsensusGroupSettings as CouncilSettings;

@@ -96,11 +96,8 @@ pub mod component;
 pub mod consensus;
 pub mod cpu;
 pub mod pipeline;
-mod released;
 pub mod requests;
 pub mod service;
-#[doc(hidden)]
-pub mod spec;
 #[cfg(test)]
 mod test_settings;
 pub mod world;
@@ -109,14 +106,3 @@ pub use gameday_algorithms::{
     amount, api, balance, cluster_autoscaler, connection, gitops, metric_spec, nemesis, network, node, outcome, place,
     plugin, pod, policy, queue_order, raft, rollout, scale, schedule, script, self_healing, slots, stateful, traffic,
 };
-
-/// A hash of the sources of this crate that affect simulation results.
-#[doc(hidden)]
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
-
-#[doc(hidden)]
-pub use self::consensus as council;
-#[doc(hidden)]
-pub use self::metric_spec as reading;
-#[doc(hidden)]
-pub use self::self_healing as incident;

@@ -6,7 +6,6 @@
 
 mod event;
 mod observer_events;
-mod timer;
 
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
@@ -25,7 +24,6 @@ pub use observer_events::{Fact, Gauge};
 use sim_core::queue::Queue;
 use sim_core::sim::{self, Cx};
 use sim_core::{Seed, SimDuration, Time};
-pub(crate) use timer::Subsystem;
 
 use crate::chaos::Chaos;
 use crate::cluster::{Cluster, ClusterSettings, Command};
@@ -155,14 +153,7 @@ impl World {
         self.servers.add_service(Service::new(settings, pool))
     }
 
-    /// Sets the queue discipline of a service, in place of the one in its settings. Call this before it has replicas.
-    #[doc(hidden)]
-    pub fn set_discipline(&mut self, service: ServiceId, discipline: crate::spec::Discipline) {
-        self.servers[service].discipline = discipline;
-    }
-
     /// Makes a service reply to the operations of hosted components in batches. Call this before it has replicas.
-    #[doc(hidden)]
     pub fn batch_replies(&mut self, service: ServiceId) {
         self.servers[service].batches_replies = true;
     }
@@ -226,11 +217,6 @@ impl World {
     /// Makes components send an `Effect` to `listener` whenever one of a request's operations takes effect.
     pub fn report_effects(&mut self, listener: Sender<Effect>) {
         self.effects = Some(listener);
-    }
-
-    #[doc(hidden)]
-    pub fn tell_effects(&mut self, listener: Sender<Effect>) {
-        self.report_effects(listener)
     }
 
     /// Adds a workload. Workloads get their ids in the order of adding.
@@ -359,11 +345,6 @@ impl World {
         client_calls.map(move |id| self.requests.latency_cause(now, id))
     }
 
-    #[doc(hidden)]
-    pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
-        self.open_request_causes(now)
-    }
-
     /// Returns the service with the most calls and attempts in flight, and their number.
     pub fn most_crowded(&self) -> Option<(ServiceId, usize)> {
         let mut counts = vec![0; self.servers.services().len()];
@@ -470,7 +451,26 @@ impl sim::World for World {
             Event::Resend(message) => self.resend(cx, message),
             Event::Halt(check) => self.halt_chaos(cx, check),
             Event::Judge(check) => self.judge_check(cx, check),
-            Event::Component(id, number) => self.fire_timer(cx, id, number),
+            Event::Transit(task) => self.continue_transit(cx, task),
+            Event::SyncStatefulSet(set) => self.queue_sync(set),
+            Event::AttachVolume(pod) => self.wake_volume(cx, pod),
+            Event::Connection(connection) => self.fire_connection_timer(cx, connection),
+            Event::ServeConnectionQueue(call) => self.serve_connection_queue(cx, call),
+            Event::Container { replica, container, event } => self.container_timer(cx, replica, container, event),
+            Event::ShareWithSidecar { host } => self.share_with_sidecar(cx, host),
+            Event::PushCorrection { pipeline, team, original } => self.push_correction(cx, pipeline, team, original),
+            Event::PollGit(service) => self.poll_git(cx, service),
+            Event::SelfHeal(service) => self.heal_drift(cx, service),
+            Event::ConveneRegion(region) => self.wake_members(cx, region.0.into()),
+            Event::EndQuotaBackoff(set) => self.end_quota_backoff(cx, set),
+            Event::EvictIntolerantPods(node) => self.evict_intolerant_pods(cx, node),
+            Event::FinishHandshake(pod) => self.finish_handshake(cx, pod),
+            Event::CheckHealth(service) => self.check_health(cx, service),
+            Event::CheckLimit { limit } => self.check_limit(cx, limit),
+            Event::RunNemesis { nemesis, is_triggered } => self.run_nemesis(cx, nemesis, is_triggered),
+            Event::TakeStep { workload, user } => self.take_step(cx, workload, user),
+            Event::EndPatience { workload, user } => self.end_patience(cx, workload, user),
+            Event::Component(id, token) => self.with_component(cx, id, |component, env| component.wake(env, token)),
         }
         if !self.agenda.is_empty() {
             self.drain_agenda(cx);

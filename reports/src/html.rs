@@ -33,16 +33,13 @@ mod table;
 mod tests;
 mod verification;
 
-#[doc(hidden)]
 pub use self::availability::availability;
 pub use self::capacity::{capacity, capacity_with};
-#[doc(hidden)]
 pub use self::page::{fonts, hash, hashes};
 pub(crate) use self::review::review;
 pub use self::run::{report, report_with, run};
 pub use self::search::{SearchPage, search};
 pub use self::study::{study, study_with_answer, study_with_findings};
-#[doc(hidden)]
 pub use self::suite::suite;
 pub use self::verification::verification;
 
@@ -52,7 +49,6 @@ pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("h
 pub const FONTS: [&[u8]; 2] = [crate::plot::style::REGULAR, crate::plot::style::SEMI_BOLD];
 
 /// The files of the system map, which `gameday play` shows too.
-#[doc(hidden)]
 pub const MAP: MapFiles = MapFiles {
     script: include_str!("html/map/map.js"),
     style: include_str!("html/map/map.css"),
@@ -60,7 +56,6 @@ pub const MAP: MapFiles = MapFiles {
     viewport: include_str!("html/map/viewport.js"),
 };
 
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct MapFiles {
     pub script: &'static str,

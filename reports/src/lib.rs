@@ -58,9 +58,7 @@
 //! ```
 
 pub mod access_log;
-#[doc(hidden)]
 pub mod answer;
-#[doc(hidden)]
 pub mod availability;
 pub mod capacity;
 mod check_descriptions;
@@ -83,19 +81,16 @@ pub mod otlp;
 pub mod parquet;
 pub mod plot;
 mod pod_states;
-#[doc(hidden)]
 pub mod ranking;
 mod release_lookup;
 pub mod review;
 pub mod snapshot;
 mod study_text;
-#[doc(hidden)]
 pub mod suite;
 mod summary;
 pub mod terminal;
 pub mod trace;
 pub mod verdict;
-#[doc(hidden)]
 pub mod verification;
 mod worst_incident_summary;
 

@@ -278,7 +278,6 @@ impl Ranking {
     }
 
     /// Each configuration that does not pass, best first, with a clause that says why.
-    #[doc(hidden)]
     pub fn objections(&self) -> Vec<(usize, String)> {
         let mut found = Vec::new();
         for (point, _) in self.rows() {

@@ -102,21 +102,18 @@ impl Entry {
     }
 
     /// Adds the file and line that the entry is about.
-    #[doc(hidden)]
     #[must_use]
     pub fn at(self, file: &str, line: Option<u64>) -> Entry {
         Entry { location: Some((file.to_owned(), line)), ..self }
     }
 
     /// Adds the kind of finding, and an id that stays the same from one run to the next.
-    #[doc(hidden)]
     #[must_use]
     pub fn identified(self, kind: &'static str, id: &str) -> Entry {
         Entry { identity: Some((kind, id.to_owned())), ..self }
     }
 
     /// Adds the lines of a diff.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_diff<'a>(self, lines: impl IntoIterator<Item = &'a str>) -> Entry {
         Entry { diff: lines.into_iter().map(printable).collect(), ..self }
@@ -130,7 +127,6 @@ impl Entry {
     }
 
     /// Adds `detail`, if there is one, after a `label` such as "Remedy".
-    #[doc(hidden)]
     #[must_use]
     pub fn with_labelled(mut self, label: &'static str, detail: Option<String>) -> Entry {
         self.details.extend(detail.map(|text| Detail { label: Some(label), text: printable(&text), command: None }));
@@ -145,7 +141,6 @@ impl Section {
     }
 
     /// Makes the entries SARIF results of this `level`: `error`, `warning` or `note`.
-    #[doc(hidden)]
     #[must_use]
     pub fn at_level(self, level: &'static str) -> Section {
         Section { level: Some(level), ..self }
@@ -187,14 +182,12 @@ impl Report {
     }
 
     /// Makes this the report of another subcommand than `review`.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_command(self, command: &'static str) -> Report {
         Report { command, ..self }
     }
 
     /// Sets the verdict that gives the page its colour.
-    #[doc(hidden)]
     #[must_use]
     pub fn coloured(self, colour: Verdict) -> Report {
         Report { colour, ..self }
@@ -202,7 +195,6 @@ impl Report {
 
     /// Adds a table whose last two columns are the harm before and after. Each row has its cells and those two as fractions.
     /// Without `rows`, there is no table.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_table(self, headings: [&str; 4], rows: Vec<([String; 4], [f64; 2])>) -> Report {
         let headings = (!rows.is_empty()).then(|| headings.map(str::to_owned));
@@ -212,14 +204,12 @@ impl Report {
     }
 
     /// Adds labelled counts to the page, and its next step: a sentence, and a command that may be empty.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_answer(self, numbers: Vec<(&'static str, usize)>, (text, command): (&str, &str)) -> Report {
         Report { numbers, next: Some((text.to_owned(), command.to_owned())), ..self }
     }
 
     /// The report as a self-contained page.
-    #[doc(hidden)]
     pub fn html(&self) -> String {
         crate::html::review(self)
     }

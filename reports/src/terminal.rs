@@ -17,7 +17,6 @@ mod sparklines;
 mod study;
 mod table;
 
-#[doc(hidden)]
 pub use availability::{availability, next_nine};
 pub use brief::brief;
 use sim_core::results::{Results, Verdict};
@@ -79,7 +78,6 @@ pub fn quantity(value: f64, unit: &str) -> String {
 }
 
 /// Formats a value like [`quantity`], with enough digits to tell it from a `target` such as "below 250ms".
-#[doc(hidden)]
 pub fn against_target(value: f64, unit: &str, target: &str) -> String {
     crate::format::against_limits(value, None, unit, &crate::check_descriptions::limits(target, unit))
 }

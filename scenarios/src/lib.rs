@@ -1,7 +1,7 @@
-//! The scenario library, and the functions that list it.
+//! The scenario library, and the functions that list, load and run a scenario.
 //!
-//! For compatibility, this crate also re-exports modules such as `scenarios::run`, whose code is in `gameday-engine`,
-//! `gameday-analysis` and `gameday-experiments`. New programs should use the `gameday` crate.
+//! Most programs need only the `gameday` crate. This one is for programs that read a scenario's settings, or that change
+//! the simulated world before it runs, as `examples/custom_balancer.rs` does.
 //!
 //! # Example
 //!
@@ -22,44 +22,17 @@
 //! assert_eq!(run.results.checks[0].value, Some(0.0));
 //! ```
 
-pub mod built_in;
-mod released;
-
 use std::path::Path;
 
-#[doc(hidden)]
-pub use gameday_analysis::{explain, warnings};
-#[doc(hidden)]
-pub use gameday_experiments::play;
+pub use gameday_analysis::{built_in, load, parse};
 use gameday_spec::text::Source;
-#[doc(hidden)]
-pub use language::{DataFiles, Loaded, catalog, inputs, layout, outages, schema, series, text, validate};
+pub use gameday_spec::{Loaded, inputs, outages, schema, text};
 use sim_core::order::Order;
 
-#[doc(hidden)]
-pub use self::released::loading::{Template, load, load_from, metrics, parse};
-#[doc(hidden)]
-pub use self::released::observers::{asked, count, measure, spans};
-#[doc(hidden)]
-pub use self::released::running::{assemble, confirm, derived, monitor, run, scorecard};
-#[doc(hidden)]
-pub use self::released::{study, task};
-
-/// Hashes of all sources that affect simulation results, one per crate.
-#[doc(hidden)]
-pub const SOURCE_HASHES: &[&str] = &[
-    sim_core::SOURCE_HASH,
-    models::SOURCE_HASH,
-    monitoring::SOURCE_HASH,
-    gameday_spec::SOURCE_HASH,
-    gameday_spec::SCHEMA_HASH,
-    gameday_spec::SCRIPTING_HASH,
-    gameday_algorithms::SOURCE_HASH,
-    gameday_engine::SOURCE_HASH,
-    gameday_availability::SOURCE_HASH,
-    gameday_analysis::SOURCE_HASH,
-    gameday_experiments::SOURCE_HASH,
-];
+/// Runs a loaded scenario.
+pub mod run {
+    pub use gameday_analysis::run::{run, run_with};
+}
 
 /// The path and description of each scenario file in `folder`. Empty if the folder cannot be read.
 pub fn library(folder: &Path) -> Vec<(String, String)> {
@@ -77,16 +50,9 @@ pub fn built_in_library() -> Vec<(String, String)> {
     described(built_in::SCENARIOS)
 }
 
-/// Like [`built_in_library`], with the scenarios that the released types cannot hold.
-#[doc(hidden)]
-pub fn whole_library() -> Vec<(String, String)> {
-    described(gameday_analysis::built_in::SCENARIOS)
-}
-
 /// The name and description of each built-in study.
-#[doc(hidden)]
 pub fn built_in_studies() -> Vec<(String, String)> {
-    described(&gameday_analysis::built_in::studies())
+    described(&built_in::studies())
 }
 
 fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -112,6 +78,3 @@ fn files(folder: &Path, about: impl Fn(&str) -> Result<String, String>) -> Vec<(
     };
     files.into_iter().map(describe).collect()
 }
-
-#[doc(hidden)]
-pub use self::public_outages as famous_outages;

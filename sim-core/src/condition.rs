@@ -109,21 +109,18 @@ pub struct Condition {
 
 impl Condition {
     /// Creates a condition without a kind of harm.
-    #[doc(hidden)]
     pub fn new(kind: ConditionKind, subject: &str, verdict: Verdict, message: String, help: String) -> Condition {
         let help = if verdict == Verdict::Pass { String::new() } else { help };
         Condition { kind, harm: None, subject: subject.to_owned(), service: None, verdict, message, help }
     }
 
     /// The condition as a pass, because the scenario allows what happened.
-    #[doc(hidden)]
     #[must_use]
     pub fn allowed(self) -> Condition {
         Condition { verdict: Verdict::Pass, message: self.message + ALLOWED, help: String::new(), ..self }
     }
 
     /// Whether the condition was created with `message`, whether or not it was then [allowed](Condition::allowed).
-    #[doc(hidden)]
     pub fn has_message(&self, message: &str) -> bool {
         self.message == message || self.message == format!("{message}{ALLOWED}")
     }
@@ -152,20 +149,17 @@ impl Verdict {
 }
 
 /// Whether the scenario states anything that must hold: a check or a steady state.
-#[doc(hidden)]
 pub fn has_criteria(checks: &[Check], conditions: &[Condition]) -> bool {
     !checks.is_empty() || conditions.iter().any(|condition| condition.kind == ConditionKind::SteadyState)
 }
 
 /// Whether anything was found for or against the system: it has [criteria](has_criteria), or a condition does not pass.
-#[doc(hidden)]
 pub fn is_judged(checks: &[Check], conditions: &[Condition]) -> bool {
     has_criteria(checks, conditions) || conditions.iter().any(|condition| condition.verdict != Verdict::Pass)
 }
 
 /// The verdict of a run: the worst of its checks and conditions. Without [criteria](has_criteria), a run can fail but
 /// cannot pass.
-#[doc(hidden)]
 pub fn verdict(checks: &[Check], conditions: &[Condition]) -> Verdict {
     let best = if has_criteria(checks, conditions) { Verdict::Pass } else { Verdict::Inconclusive };
     let checks = checks.iter().map(|check| check.verdict);
@@ -206,14 +200,12 @@ impl Results {
     }
 
     /// The name, the lowest and the highest value of the main metrics across the ranges of the scenario's unknowns.
-    #[doc(hidden)]
     pub fn ranges(&self) -> Vec<(&str, f64, f64)> {
         let rows = self.entries(RANGES, ["metric", "low", "high"]).into_iter();
         rows.filter_map(|[name, low, high]| Some((name, low.parse().ok()?, high.parse().ok()?))).collect()
     }
 
     /// Adds the [`ranges`](Results::ranges), if there are any.
-    #[doc(hidden)]
     pub fn set_ranges(&mut self, ranges: &[(&str, f64, f64)]) {
         let row = |(name, low, high): &(&str, f64, f64)| vec![(*name).to_owned(), low.to_string(), high.to_string()];
         let table = Table::new(RANGES, "metric,low,high", ranges.iter().map(row).collect());
@@ -221,7 +213,6 @@ impl Results {
     }
 
     /// Replaces the conditions. They are kept as a table, because this struct cannot gain a field.
-    #[doc(hidden)]
     pub fn set_conditions(&mut self, conditions: &[Condition]) {
         let row = |condition: &Condition| {
             let Condition { kind, harm, subject, service, verdict, message, help } = condition;

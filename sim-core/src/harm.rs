@@ -104,7 +104,6 @@ impl Harm {
 
     /// The kinds of harm whose decrease makes up for more of this one. For example, a message that is no longer
     /// dead-lettered is redelivered instead.
-    #[doc(hidden)]
     pub const fn outweighed_by(self) -> &'static [Harm] {
         match self {
             Harm::Redelivery => &[Harm::DeadLetters, Harm::Backlog],

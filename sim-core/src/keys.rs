@@ -9,10 +9,10 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::SettingsError;
 use crate::rng::Draw;
 use crate::units::Ratio;
 use crate::zipf::Zipf;
-use crate::{SettingsError, forward_check};
 
 /// Key distribution: which key each request uses. Keys are numbered from 1.
 ///
@@ -106,8 +106,6 @@ impl Keys {
         }
     }
 
-    forward_check!(pub fn check(&self));
-
     /// Builds a sampler. The parameters must have passed [`Keys::validate`].
     pub fn sampler(&self) -> KeySampler {
         KeySampler(match *self {
@@ -181,7 +179,7 @@ mod tests {
         ] {
             let keys: Keys = ron::from_str(text).unwrap();
             assert_eq!(ron::to_string(&keys).unwrap(), text);
-            assert_eq!(keys.check(), expected.map_err(str::to_owned));
+            assert_eq!(keys.validate().map_err(String::from), expected.map_err(str::to_owned));
         }
     }
 

@@ -74,19 +74,16 @@ pub mod keys;
 pub mod metric;
 pub mod metric_value;
 pub mod miss;
-#[doc(hidden)]
 pub mod order;
 mod prefetch;
 pub mod queue;
 pub mod results;
 pub mod rng;
 pub mod root_cause;
-#[doc(hidden)]
 pub mod sample;
 pub mod search;
 mod settings_error;
 pub mod sim;
-#[doc(hidden)]
 pub mod spreadsheet_numbers;
 pub mod stats;
 pub mod strategy;
@@ -95,7 +92,6 @@ pub mod text;
 pub mod time;
 pub mod trigger;
 pub mod units;
-#[doc(hidden)]
 pub mod work;
 pub mod ziggurat;
 pub mod zipf;
@@ -103,27 +99,9 @@ pub mod zipf;
 pub use dist::{Distribution, Recordings, Sampler};
 pub use keys::{KeySampler, Keys};
 pub use prefetch::prefetch;
-pub use queue::{EventHandle, Lane};
+pub use queue::EventHandle;
 pub use rng::{Draw, RequestRng, Rng, Seed};
 pub use settings_error::SettingsError;
 pub use sim::{Cx, Observer, Sim, World};
 pub use time::{SimDuration, Time};
 pub use units::{Bytes, Cores, Rate, Ratio};
-
-/// A hash of the sources of this crate that affect simulation results.
-#[doc(hidden)]
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `EventHandle`")]
-pub use self::EventHandle as Ticket;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RequestRng`")]
-pub use self::RequestRng as Draws;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SimDuration`")]
-pub use self::SimDuration as Span;
-#[doc(hidden)]
-pub use self::metric_value as figure;
-#[doc(hidden)]
-pub use self::root_cause as why;

@@ -214,7 +214,6 @@ pub const TRACED_OF_FAILED: &str = "traced_of_failed";
 pub const LOST_OF_FAILED: &str = "lost_of_failed";
 
 /// The metrics of a workload's journeys.
-#[doc(hidden)]
 pub mod journey {
     pub const STARTED: &str = "journeys.started";
     pub const COMPLETED: &str = "journeys.completed";

@@ -123,7 +123,3 @@ impl MetricValue {
         self
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `MetricValue`")]
-pub use self::MetricValue as Figure;

@@ -42,7 +42,6 @@ impl Miss {
     }
 
     /// What to change so that the fault or action takes effect.
-    #[doc(hidden)]
     pub const fn remedy(self) -> &'static str {
         match self {
             Miss::NeverFired => "change its `when`, or raise `duration`",
@@ -54,7 +53,6 @@ impl Miss {
     }
 
     /// Why the fault or action had no effect, as a clause.
-    #[doc(hidden)]
     pub const fn explanation(self) -> &'static str {
         match self {
             Miss::NeverFired => "it never fired before the end of the run",

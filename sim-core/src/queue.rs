@@ -17,7 +17,7 @@
 use std::num::NonZeroU64;
 
 use crate::prefetch;
-use crate::time::{SimDuration, Time};
+use crate::time::Time;
 
 mod calendar;
 mod due_soon;
@@ -52,10 +52,6 @@ pub struct Reservation {
     first: NonZeroU64,
     count: u32,
 }
-
-/// A fixed scheduling delay. Pushing an event to a lane schedules it that long after the current time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Lane(pub(crate) SimDuration);
 
 /// The pending events of a simulation.
 #[derive(Clone, Debug)]
@@ -373,18 +369,6 @@ impl<E: Copy> Queue<E> {
             }
         }
     }
-
-    #[doc(hidden)]
-    #[deprecated(note = "`push` is as fast as a lane")]
-    pub fn lane(&mut self, delay: SimDuration) -> Lane {
-        Lane(delay)
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "`push` is as fast as a lane")]
-    pub fn push_lane(&mut self, lane: Lane, now: Time, event: E) -> EventHandle {
-        self.push(now + lane.0, event)
-    }
 }
 
 #[inline(always)]
@@ -401,7 +385,3 @@ fn time_of(key: u128) -> u64 {
 fn slot_of(stamp: u64) -> usize {
     stamp as usize % SLOTS_MAX
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `EventHandle`")]
-pub use self::EventHandle as Ticket;

@@ -306,7 +306,6 @@ pub enum Verdict {
 
 // These helpers build and parse the text in `Check::figure`. That text's format must not change, because JUnit test
 // names and JSON output contain it.
-#[doc(hidden)]
 impl Check {
     const SLO: &str = ": good";
     const GUARANTEES: &str = "promises of ";
@@ -467,7 +466,3 @@ impl Results {
         self.series.iter().find(|series| series.name == name)
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DegradedPeriod`")]
-pub use self::DegradedPeriod as Trouble;

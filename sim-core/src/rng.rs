@@ -36,7 +36,6 @@ pub trait Draw {
 
     /// Like [`below`](Self::below), for a bound that is not the size of a collection. In WebAssembly, a `usize` has only
     /// 32 bits.
-    #[doc(hidden)]
     fn below_u64(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "the bound must be at least 1");
         ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
@@ -70,7 +69,6 @@ impl Seed {
     }
 
     /// The number from which [`new`](Seed::new) creates this seed.
-    #[doc(hidden)]
     pub const fn number(self) -> u64 {
         self.0
     }
@@ -157,10 +155,6 @@ fn hash_text(start: u64, text: &str) -> u64 {
 pub fn hash_words(words: &[u64]) -> u64 {
     words.iter().fold(0, |hash, word| mix(hash ^ word))
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RequestRng`")]
-pub use self::RequestRng as Draws;
 
 #[cfg(test)]
 mod tests {

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// The table of [`Results`](crate::results::Results) that explains the failed checks without an incident. Each row has
 /// the name of a `check`, and its [`Why`] as JSON.
-#[doc(hidden)]
 pub const CHECK_CAUSES: &str = "check_causes";
 
 /// The root cause analysis of an incident.

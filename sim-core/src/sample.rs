@@ -46,7 +46,6 @@ pub fn claim(replications: u32) -> String {
 
 impl Results {
     /// The sample behind the verdict. By default, that is the replications of these results.
-    #[doc(hidden)]
     pub fn sample(&self) -> Sample {
         let read = |[replications, described, is_final]: [&str; 3]| {
             let is_final = is_final.parse().ok()?;
@@ -57,7 +56,6 @@ impl Results {
     }
 
     /// Replaces the sample. It is kept as a table, because this struct cannot gain a field.
-    #[doc(hidden)]
     pub fn set_sample(&mut self, sample: Sample) {
         let row = vec![sample.replications.to_string(), sample.described.to_string(), sample.is_final.to_string()];
         self.tables.retain(|table| table.name != TABLE);

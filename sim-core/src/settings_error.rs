@@ -56,9 +56,6 @@ impl SettingsError {
     }
 
     /// Prefixes the path as `parent.field`, but displays the parent separately: `parent: field: message`.
-    ///
-    /// This exists for the `check` methods whose error messages must keep that form. Prefer [`within`](Self::within) in
-    /// new code.
     #[cold]
     #[inline(never)]
     #[must_use]
@@ -102,25 +99,6 @@ impl From<SettingsError> for String {
     fn from(error: SettingsError) -> String {
         error.to_string()
     }
-}
-
-/// Defines a `check` method, which calls `validate` with the same arguments and returns its error as text.
-///
-/// A trait implementation that uses this macro must also override `validate`, because the default `validate` calls
-/// `check` and the two would recurse forever.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! forward_check {
-    ($visibility:vis fn check(&self $(, $argument:ident: $type:ty)*)) => {
-        /// Calls [`validate`](Self::validate) and returns its error as text.
-        #[inline]
-        $visibility fn check(&self $(, $argument: $type)*) -> Result<(), String> {
-            self.validate($($argument),*).map_err(String::from)
-        }
-    };
-    () => {
-        $crate::forward_check!(fn check(&self));
-    };
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@
 use std::hash::{Hash, Hasher};
 
 use crate::digest::Digest;
-use crate::queue::{EventHandle, Lane, Queue, Reservation};
+use crate::queue::{EventHandle, Queue, Reservation};
 use crate::time::{SimDuration, Time};
 
 /// A simulation model: its state, and the handler that applies each event to that state.
@@ -120,7 +120,6 @@ impl<W: World> Cx<'_, W> {
     }
 
     /// Cancels the pending events that `is_unwanted` selects. It looks at every one of them.
-    #[doc(hidden)]
     pub fn cancel_all(&mut self, is_unwanted: impl Fn(&W::Event) -> bool) {
         self.queue.cancel_all(is_unwanted);
     }
@@ -143,28 +142,9 @@ impl<W: World> Cx<'_, W> {
     }
 
     /// The facts that the current event has emitted so far.
-    #[doc(hidden)]
     #[inline]
     pub fn facts(&self) -> &[W::Fact] {
         self.facts
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `emit`")]
-    pub fn tell(&mut self, fact: W::Fact) {
-        self.emit(fact);
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "`after` is as fast as a lane")]
-    pub fn lane(&mut self, delay: SimDuration) -> Lane {
-        Lane(delay)
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "`after` is as fast as a lane")]
-    pub fn after_lane(&mut self, lane: Lane, event: W::Event) -> EventHandle {
-        self.after(lane.0, event)
     }
 }
 

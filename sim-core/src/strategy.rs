@@ -5,7 +5,6 @@
 //! and keeps each strategy's description for `gameday list`. The enum dereferences to the trait, so callers do not need
 //! to match on it.
 
-#[doc(hidden)]
 pub use schema_derive::JsonSchema;
 
 /// The entry of one strategy in `gameday list`.
@@ -124,7 +123,3 @@ macro_rules! strategies {
         }
     };
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CandidateChange`")]
-pub use self::CandidateChange as Lever;

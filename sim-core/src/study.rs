@@ -148,11 +148,6 @@ impl Verdict {
             Verdict::Inconclusive => "inconclusive",
         }
     }
-
-    #[doc(hidden)]
-    pub fn words(self) -> &'static str {
-        self.as_str()
-    }
 }
 
 /// The best configuration of a group. A group is either the whole study, or a set of configurations that differ only in

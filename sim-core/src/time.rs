@@ -247,10 +247,6 @@ impl fmt::Display for Time {
 
 units::serde_as_text!(SimDuration, "a duration with a unit, such as \"250ms\"", schema_name = "Span");
 
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SimDuration`")]
-pub use self::SimDuration as Span;
-
 #[cfg(test)]
 mod tests {
     use super::*;

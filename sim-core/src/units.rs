@@ -14,7 +14,6 @@ pub(crate) fn parse_error(found: &str, expected: &str) -> String {
 
 /// Splits a quantity's parse error into the quoted input and the expected form. It works on the message text, because
 /// serde passes such errors on only as strings.
-#[doc(hidden)]
 pub fn split_unfit(message: &str) -> Option<(&str, &str)> {
     message.strip_prefix("found ")?.split_once(", expected ")
 }

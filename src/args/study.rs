@@ -1,4 +1,4 @@
-//! Arguments of the subcommands that run many simulations: `sweep`, `merge`, `compare`, `advise`, `search` and `tune`.
+//! Arguments of the subcommands that run many simulations: `sweep`, `merge`, `compare`, `advise` and `search`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use super::{CHECKS, Format, Gate, Overrides, ProgressStyle, RESULTS, RUNS, Selec
 const GOALS: &str = "Metrics and goals";
 pub(super) const STATISTICS: &str = "Statistics";
 
-/// Options that `sweep`, `compare` and `tune` share.
+/// Options that `sweep` and `compare` share.
 #[derive(Debug, Args)]
 pub(crate) struct StudyArgs {
     /// Replications per configuration; `auto` adds replications until the confidence intervals meet --ci-width
@@ -251,45 +251,6 @@ pub(super) fn budget(text: &str) -> Result<SimDuration, String> {
     }
 }
 
-#[derive(Debug, Args)]
-pub(crate) struct TuneArgs {
-    /// Scenario file or built-in name
-    #[arg(value_name = "FILE")]
-    pub(crate) file: String,
-    /// Parameter to vary: a list (path=a,b,c) or a range (path=1..5); repeatable
-    #[arg(help_heading = RUNS, long, value_name = "PATH=VALUES", required = true)]
-    pub(crate) vary: Vec<String>,
-    /// Try only candidates whose parameters meet this condition
-    #[arg(help_heading = RUNS, long, value_name = "CONSTRAINT")]
-    pub(crate) constraint: Vec<String>,
-    /// Number of candidates, sampled as a Latin hypercube
-    #[arg(help_heading = RUNS, long, value_name = "N", default_value = "64", value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) candidates: u32,
-    /// Try every combination instead of a sample; each range needs a number of values (path=1..5:3)
-    #[arg(help_heading = RUNS, long, conflicts_with = "candidates")]
-    pub(crate) all: bool,
-    /// Required probability of selecting the best finalist
-    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "95%", value_parser = probability)]
-    pub(crate) probability: Ratio,
-    /// Indifference zone: a relative difference in the goal metric that is too small to matter
-    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "1%", value_parser = positive)]
-    pub(crate) indifference: Ratio,
-    #[command(flatten)]
-    pub(crate) gate: Gate,
-    #[command(flatten)]
-    pub(crate) overrides: Overrides,
-    #[command(flatten)]
-    pub(crate) study: StudyArgs,
-}
-
-impl TuneArgs {
-    /// The experimental design that generates the candidates: every combination with `--all`, or else a Latin hypercube
-    /// sample.
-    pub(crate) fn design(&self) -> Design {
-        if self.all { Design::Full } else { Design::LatinHypercube { points: self.candidates } }
-    }
-}
-
 /// The number of replications per configuration.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Repetitions {
@@ -355,16 +316,6 @@ fn design(text: &str) -> Result<Design, String> {
         ("sobol", Some(Ok(points))) => Ok(Design::Sobol { points }),
         _ => Err("must be full, one-at-a-time, random:N, lhs:N or sobol:N".to_owned()),
     }
-}
-
-fn positive(text: &str) -> Result<Ratio, String> {
-    let ratio = text.parse::<Ratio>().map_err(|error| error.to_string())?;
-    if ratio.fraction() > 0.0 { Ok(ratio) } else { Err("must be greater than 0%".to_owned()) }
-}
-
-fn probability(text: &str) -> Result<Ratio, String> {
-    let ratio = positive(text)?;
-    if ratio.fraction() < 1.0 { Ok(ratio) } else { Err("must be less than 100%".to_owned()) }
 }
 
 impl CompareArgs {

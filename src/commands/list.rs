@@ -35,7 +35,7 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
         Some(name) => look_up(name, args.format, console)?,
         None => {
             let scenarios = scenarios::library(Path::new(FOLDER));
-            let library = scenarios::whole_library();
+            let library = scenarios::built_in_library();
             let outages = scenarios::public_outages();
             let studies = scenarios::studies(Path::new(STUDIES));
             match args.format {

@@ -26,5 +26,4 @@ pub(crate) mod search;
 pub(crate) mod snapshot;
 pub(crate) mod sweep;
 pub(crate) mod test;
-pub(crate) mod tune;
 pub(crate) mod verify;

@@ -102,7 +102,7 @@ fn without_lines(text: &str, prefix: &str) -> String {
 
 /// The built-in scenarios by topic, and the public outages.
 fn library() -> String {
-    let library = scenarios::whole_library();
+    let library = scenarios::built_in_library();
 
     let mut html = String::new();
     for (topic, names) in TOPICS {

@@ -16,8 +16,7 @@ use std::time::Duration;
 use anyhow::Context;
 use gameday_experiments::study::{Fingerprint, Progress, Store};
 use output::{FindingAnalysis, SearchReport};
-use search::internal::SearchedScenario;
-use search::{Finding, Goal, Limits, ScheduledFault, Strategy};
+use search::{Finding, Goal, Limits, ScheduledFault, SearchedScenario, Strategy};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
@@ -77,10 +76,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     let strategy = if args.guided { Strategy::Guided } else { Strategy::Random };
     let (explored, was_stopped) = progress.budget.watch(|stop| {
         let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop, progress: &progress, found: &found };
-        (
-            threads.install(|| search::internal::explore(&mut subject, &known, &limits, strategy)),
-            stop.load(Ordering::Relaxed),
-        )
+        (threads.install(|| search::explore(&mut subject, &known, &limits, strategy)), stop.load(Ordering::Relaxed))
     });
     reporter.finish();
     let (outcome, scope) = explored.context("cannot save a completed run")?;

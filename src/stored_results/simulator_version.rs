@@ -12,7 +12,7 @@ pub(crate) struct Simulator(String);
 
 impl Simulator {
     pub(crate) fn current() -> Simulator {
-        let hash = hash_name(&(scenarios::SOURCE_HASHES.concat() + env!("DEPENDENCY_HASH") + &plug_ins()));
+        let hash = hash_name(&(env!("SIMULATOR_HASH").to_owned() + &plug_ins()));
         Simulator(format!("{hash:016x}"))
     }
 

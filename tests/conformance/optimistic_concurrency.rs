@@ -6,8 +6,7 @@
 //! client backs off and restarts from the read. A run ends when the last client has its response. Only writes count as
 //! calls.
 
-use models::policy::Jitter;
-use models::spec::Retry;
+use models::policy::{Jitter, Retry};
 use sim_core::sim::{Cx, Sim, World};
 use sim_core::stats::Welford;
 use sim_core::{Rng, Seed, SimDuration, Time, rng, ziggurat};

@@ -79,7 +79,7 @@ fn ranges(shards: u16, split: Split, balance: Balance) -> Ranges {
 }
 
 fn built(settings: impl Settings, data: &Data) -> Result<Shards, String> {
-    settings.check()?;
+    settings.validate()?;
     Ok(settings.build(data))
 }
 
@@ -178,7 +178,7 @@ struct Balanced {
 
 /// Builds shards from ranges, each given as a record count and a shard.
 fn lay_out(settings: Ranges, ranges: impl IntoIterator<Item = (u64, u16)>) -> Result<Shards, String> {
-    settings.check()?;
+    settings.validate()?;
     let mut records = 0;
     let start = |(has, shard)| {
         records += has;

@@ -31,7 +31,7 @@ fn records(text: &str, keys: [&str; 3]) -> Vec<Value> {
 #[test]
 fn otlp_spans_form_trees_and_logs_refer_to_them() {
     let scratch = Scratch::new("otlp-trees", "shop.ron", SHOP);
-    scratch.expect(0, "run shop.ron --export otlp --otlp-start 2026-11-27T09:00:00Z --no-report --no-fail --out out");
+    scratch.expect(0, "run shop.ron --export otlp --export-start 2026-11-27T09:00:00Z --no-report --no-fail --out out");
     let spans = records(&scratch.read("out/otlp/traces.jsonl"), ["resourceSpans", "scopeSpans", "spans"]);
     let logs = records(&scratch.read("out/otlp/logs.jsonl"), ["resourceLogs", "scopeLogs", "logRecords"]);
     let find =

@@ -182,14 +182,6 @@ fn an_extension_setting_is_a_demand_unless_it_is_part_of_the_design() {
 }
 
 #[test]
-fn tune_does_not_pass_by_choosing_the_lightest_load() {
-    let scratch = Scratch::new("first-screen-tune", "api.ron", OVERLOADED);
-    let tune = "tune api.ron --vary params.load=40/s,400/s --fail-on-inconclusive --goal";
-    let (code, output) = scratch.code_and_output(&Vec::from_iter(tune.split(' ').chain(["min latency.p99"])));
-    assert!(code == 99 && output.contains("Verdict: inconclusive;"), "{output}");
-}
-
-#[test]
 fn a_sweep_of_sizes_and_faults_names_a_size_that_survives_the_worst() {
     let scratch = Scratch::new("first-screen-severities", "api.ron", OVERLOADED);
     let sweep = "sweep api.ron --set params.outage=20s --param faults[0].what=Slow(1.5),Slow(8.0) \

@@ -24,6 +24,7 @@ mod debug_build;
 mod deployer_changes;
 mod diagnosis;
 mod docs;
+mod earlier_digests;
 mod edited_results;
 mod editors;
 mod exports;

@@ -104,7 +104,7 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
 }
 
 #[test]
-fn the_tools_and_arguments_of_every_release_are_accepted() {
+fn the_tools_and_arguments_of_the_last_release_are_accepted() {
     let scratch = Scratch::new("mcp-releases", "shop/shop.ron", SHOP);
     let mut assistant = Assistant::new(&scratch);
 
@@ -115,9 +115,6 @@ fn the_tools_and_arguments_of_every_release_are_accepted() {
         let (output, _) = assistant.call(words[1], Value::from_iter(arguments));
         assert!(output.starts_with("unknown argument `zzz`"), "{}: {output}", words[0]);
     }
-
-    let (output, _) = assistant.call("run", json!({ "file": "shop.ron", "otlp_start": "2026-01-01T00:00:00Z" }));
-    assert!(output.contains("--export-start needs --export"), "{output}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Tests sweeps, shards, comparisons and tuning: their output, their exit codes, and resuming after a kill.
+//! Tests sweeps, shards and comparisons: their output, their exit codes, and resuming after a kill.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -173,60 +173,6 @@ fn a_regression_with_failures_reports_the_error_rate() {
 }
 
 #[test]
-fn tune_prints_the_best_settings() {
-    let scratch = with_queue("tune");
-    let arguments = [
-        "tune",
-        "queue.ron",
-        "--vary",
-        "services.web.replicas=1..8",
-        "--candidates",
-        "8",
-        "--goal",
-        "max latency.mean",
-        "--subject-to",
-        "p99 < 100ms",
-        "--cap",
-        "30",
-        "--set",
-        "duration=8s",
-        "--allow-inconclusive",
-    ];
-    let (code, text) = scratch.code_and_output(&arguments);
-    assert_eq!(code, 0, "{text}");
-    assert!(text.contains("--set services.web.replicas=3\n") && text.contains("p99 < 100ms: met"), "{text}");
-    let impossible = with_limit(&arguments, "p99 < 1ms");
-    let (code, text) = scratch.code_and_output(&impossible);
-    assert!(code == 1 && text.contains("no candidate meets the constraints"), "{text}");
-}
-
-#[test]
-fn tune_tries_each_candidate_once() {
-    let output = with_queue("tune-once").code_and_output(&[
-        "tune",
-        "queue.ron",
-        "--vary=services.web.replicas=3,4,5",
-        "--goal=min latency.mean",
-        "--set=duration=4s",
-    ]);
-    assert!(output.0 == 0 && output.1.contains("replications): 3 × 2;"), "{}", output.1);
-}
-
-#[test]
-fn tune_does_not_report_a_near_zero_best_error_rate_as_tied_with_much_worse_ones() {
-    let set = r#"--set=services.web.queue=0 --set=duration=4s --set=allow=[Harm("requests")] --cap=20"#;
-    let mut arguments = vec!["tune", "queue.ron", "--vary=services.web.replicas=1,2,30", "--goal=min error_rate"];
-    arguments.extend(set.split(' '));
-    let (code, output) = with_queue("tune-zero").code_and_output(&arguments);
-    assert!(code == 0 && output.contains("replicas=30") && !output.contains("tied with"), "{output}");
-}
-
-/// Returns `arguments` with the p99 constraint replaced by `limit`.
-fn with_limit<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
-    arguments.iter().map(|argument| if argument.starts_with("p99 <") { limit } else { argument }).collect()
-}
-
-#[test]
 fn each_usage_error_has_its_message_and_exit_code() {
     let scratch = with_queue("mistakes");
     for (arguments, code, expected) in [
@@ -239,8 +185,6 @@ fn each_usage_error_has_its_message_and_exit_code() {
         (&["sweep", "qeue.ron"], 3, "did you mean queue.ron"),
         (&["compare", "queue.ron"], 1, "nothing to compare"),
         (&["merge", "nowhere"], 1, "does not contain a study"),
-        (&["tune", "queue.ron", "--vary", "services.web.replicas=1..4"], 1, "a goal is required"),
-        (&["tune", "queue.ron"], 2, "--vary"),
         (&["sweep", "queue.ron", "--out", "."], 1, "contains other files"),
     ] {
         let (got, text) = scratch.code_and_output(arguments);

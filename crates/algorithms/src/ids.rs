@@ -23,6 +23,10 @@ pub struct CheckId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertId(pub u16);
 
+/// The index of a trigger among those that wait for an entry of the journal or for a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TriggerId(pub u32);
+
 /// Identifies the set of simulated defects that one version of a service has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefectsId(pub(crate) u16);
@@ -33,7 +37,7 @@ pub struct ReleaseId(pub u16);
 
 /// The index of a Deployment, which groups the versions of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct DeploymentId(#[doc(hidden)] pub u16);
+pub struct DeploymentId(pub u16);
 
 /// A replica set's index, in the order in which replica sets were created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -93,7 +97,7 @@ pub struct ServiceId(pub u16);
 
 /// A replica's index over all services.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReplicaId(#[doc(hidden)] pub u32);
+pub struct ReplicaId(pub u32);
 
 impl ReplicaId {
     /// Returns the replica's number among all replicas of the simulation, counted from 0.

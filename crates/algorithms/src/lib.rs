@@ -19,9 +19,7 @@ pub mod plugin;
 pub mod policy;
 pub mod queue_order;
 pub mod raft;
-pub mod released;
 pub mod script;
-pub mod spec;
 pub mod support;
 #[cfg(test)]
 mod test_settings;
@@ -32,6 +30,3 @@ pub mod traffic;
 pub use delivery::{gitops, rollout};
 pub use kubernetes::{amount, api, cluster_autoscaler, node, pod, scale, schedule, self_healing, stateful};
 pub use support::slots;
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -11,7 +11,6 @@ use std::panic::Location;
 
 use dyn_clone::DynClone;
 use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time};
-#[doc(hidden)]
 pub use stages::Stage;
 
 use crate::ids::{ConsensusGroupId, PodId};
@@ -27,7 +26,6 @@ pub trait Nemesis: DynClone {
     fn evaluate(&mut self, context: &mut Context);
 
     /// Whether it reads [`Fault::targets`], which take time to collect.
-    #[doc(hidden)]
     fn reads_targets(&self) -> bool {
         true
     }
@@ -66,18 +64,13 @@ pub struct Context {
     /// are fractions.
     pub metrics: Vec<f64>,
     /// Its own fault, followed by those that name that one in `when: By(…)`.
-    #[doc(hidden)]
     pub faults: Vec<Fault>,
     /// Whether each trigger of a script has fired.
-    #[doc(hidden)]
     pub fired: Vec<bool>,
-    #[doc(hidden)]
     pub seed: u64,
     /// The random numbers that it has drawn in the run. A verdict then needs more replications.
-    #[doc(hidden)]
     pub draws: u64,
     /// Whether it has asked for a role. Otherwise chance decides whether its victims lead.
-    #[doc(hidden)]
     pub knows_roles: Cell<bool>,
 }
 
@@ -121,20 +114,14 @@ pub struct Fault {
     pub targets: Vec<Victim>,
     /// The number of its injections that have not ended.
     pub active: usize,
-    #[doc(hidden)]
     pub strengths: Option<RangeInclusive<f64>>,
-    #[doc(hidden)]
     pub victim_type: Option<VictimType>,
     /// Whether it affects the messages between Raft members.
-    #[doc(hidden)]
     pub has_senders: bool,
-    #[doc(hidden)]
     pub orders: Vec<Order>,
     /// The line and column of the call that a script is making.
-    #[doc(hidden)]
     pub script_position: Option<(u32, u32)>,
     /// Whether that call lacks one of the victims that it was meant to have.
-    #[doc(hidden)]
     pub lacks_victim: bool,
     stages: stages::Stages,
 }
@@ -197,12 +184,10 @@ impl Fault {
         self.order(Order::Strength(nearest))
     }
 
-    #[doc(hidden)]
     pub fn end_evaluation(&mut self, now: Time) {
         self.stages.end_evaluation(now);
     }
 
-    #[doc(hidden)]
     pub fn stages(&self) -> Vec<Stage> {
         self.stages.all()
     }
@@ -234,7 +219,6 @@ impl Fault {
     }
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Order {
     Inject,
@@ -264,17 +248,13 @@ pub struct Victim {
     pub cpu: f64,
     /// The time since a pod has started.
     pub age: SimDuration,
-    #[doc(hidden)]
     pub id: VictimId,
-    #[doc(hidden)]
     pub is_leader: bool,
     /// Seeds its random numbers.
-    #[doc(hidden)]
     pub identity: u64,
 }
 
 impl Victim {
-    #[doc(hidden)]
     pub fn new(id: VictimId, number: u32, zone: ZoneId, identity: u64) -> Victim {
         let zone = zone.0.into();
         let age = SimDuration::ZERO;
@@ -300,7 +280,6 @@ impl PartialEq for Victim {
     }
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VictimId {
     Pod(PodId),
@@ -310,7 +289,6 @@ pub enum VictimId {
     Member(ConsensusGroupId, MemberId),
 }
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VictimType {
     Pod,

@@ -25,7 +25,6 @@ pub struct Place {
 
 /// How a replica responds to an incoming message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Reachability {
     /// A process is listening.
     Listening,

@@ -38,7 +38,6 @@ impl Queue {
         &self.0
     }
 
-    #[doc(hidden)]
     pub fn requests_mut(&mut self) -> &mut VecDeque<Request> {
         Rc::make_mut(&mut self.0)
     }
@@ -58,12 +57,10 @@ pub struct Request {
     pub key: u64,
     /// The end of its `Deadline`, or [`Time::MAX`].
     pub deadline: Time,
-    #[doc(hidden)]
     pub task: TaskId,
 }
 
 impl Request {
-    #[doc(hidden)]
     pub fn new(task: TaskId, arrived: Time) -> Request {
         Request { arrived, size: SimDuration::ZERO, priority: 0, key: 0, deadline: Time::MAX, task }
     }

@@ -6,7 +6,7 @@ use gameday_spec::text::{Diagnostic, Source};
 use gameday_spec::{DataFiles, outages};
 
 macro_rules! embed {
-    ($suffix:literal: $($name:literal)*) => { &[$(($name, include_str!(concat!(env!("LIBRARY_FOLDER"), $name, $suffix)))),*] };
+    ($suffix:literal: $($name:literal)*) => { &[$(($name, include_str!(concat!("../../../scenarios/", $name, $suffix)))),*] };
 }
 
 /// The name and text of each scenario of the library. The public incidents are in [`outages`].
@@ -54,7 +54,6 @@ pub fn all() -> Vec<(&'static str, &'static str)> {
 }
 
 /// The name and text of every built-in study.
-#[doc(hidden)]
 pub fn studies() -> Vec<(&'static str, &'static str)> {
     STUDIES.iter().map(|(path, text)| (path.trim_start_matches("studies/"), *text)).collect()
 }

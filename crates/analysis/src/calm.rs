@@ -9,9 +9,8 @@
 use gameday_engine::event_loop::measured_from;
 use gameday_engine::measure::{Measure, Tally};
 use gameday_spec::schema::{LIMIT_DEFAULT, Scenario};
-use models::cluster::{PodState, Unready};
+use models::cluster::{PodState, SystemStatus, Unready};
 use models::outcome::Outcome;
-use models::spec::SystemStatus;
 use models::world::World;
 use sim_core::{SimDuration, Time, metric};
 

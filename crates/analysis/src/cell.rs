@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 
-use gameday_spec::AsLoaded;
+use gameday_spec::Loaded;
 use gameday_spec::schema::Scenario;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;
@@ -31,7 +31,6 @@ pub struct Cell {
     /// The number of client requests.
     pub requests: u64,
     /// The request outcomes over time. Empty for every replication except the first.
-    #[doc(hidden)]
     pub timeline: Vec<Step>,
 }
 
@@ -56,8 +55,8 @@ impl fmt::Display for CellName {
 
 impl Fingerprint {
     /// The fingerprint of a scenario. It does not depend on the number of replications.
-    pub fn of(loaded: &impl AsLoaded) -> Fingerprint {
-        Fingerprint(loaded.as_loaded().identity())
+    pub fn of(loaded: &Loaded) -> Fingerprint {
+        Fingerprint(loaded.identity())
     }
 }
 
@@ -82,7 +81,6 @@ const STEP: &str = "step";
 
 impl Cell {
     /// Collects the results of a finished replication for storage.
-    #[doc(hidden)]
     pub fn new(metrics: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
         let to_row = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
             (kind != "server" && !value.is_nan()).then_some(([kind, subject, name], value))
@@ -114,7 +112,6 @@ impl Cell {
     }
 
     /// Returns the [`value`](Cell::value) of each of `metrics`, looking them up in one pass over the stored metrics.
-    #[doc(hidden)]
     pub fn values(&self, metrics: &[Metric]) -> Vec<f64> {
         fn key(Metric { kind, subject, name, .. }: &Metric) -> [&str; 3] {
             [name, subject, kind]
@@ -130,7 +127,6 @@ impl Cell {
     }
 
     /// Adds the replica metrics that a scenario without a cluster does not report. Returns whether any were added.
-    #[doc(hidden)]
     pub fn add_fixed_replicas(&mut self, scenario: &Scenario) -> bool {
         let mut missing = derived_metrics::fixed_replicas(scenario);
         let known = self.figures.iter().map(|(key, _)| key);
@@ -147,7 +143,6 @@ impl Cell {
 impl Cell {
     /// Serialises the results as tab-separated text with a checksum. Each number is written in the shortest form that
     /// parses back to the same value.
-    #[doc(hidden)]
     pub fn to_text(&self) -> String {
         with_checksum(self.lines())
     }
@@ -171,7 +166,6 @@ impl Cell {
     }
 
     /// Parses the output of `to_text`. Returns `None` if it is incomplete or damaged.
-    #[doc(hidden)]
     pub fn from_text(text: &str) -> Option<Cell> {
         Cell::from_lines(strip_checksum(text)?)
     }

@@ -28,7 +28,6 @@ pub const REPLICAS: &str = "replicas";
 
 /// A stored metric's key and value. The key is the kind of object measured (such as `service`), that object's name and
 /// the metric's name.
-#[doc(hidden)]
 pub type Row = ([String; 3], f64);
 
 /// Whether `metric` is derived from other metrics and never stored.
@@ -43,7 +42,6 @@ pub fn is_derived(metric: &Metric) -> bool {
 
 /// Whether `metric` is a replica count or replica-hours. For a scenario without a cluster, these come from
 /// [`fixed_replicas`].
-#[doc(hidden)]
 pub fn counts_replicas(metric: &Metric) -> bool {
     matches!((metric.kind.as_str(), metric.name.as_str()), ("run" | "service", REPLICAS | metric::REPLICA_HOURS))
 }

@@ -29,6 +29,3 @@ pub use scenario_loading::{
     check_combinations, explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of,
 };
 pub use scenario_template::Template;
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -10,7 +10,6 @@ pub trait Progress: Sync {
     fn advanced(&self, _share: f64, _events: u64) {}
 
     /// Reports the best change that a search has found so far, and the overrides that apply it.
-    #[doc(hidden)]
     fn found(&self, _change: &str, _set: &[String]) {}
 }
 

@@ -54,7 +54,6 @@ pub fn simulate(
 ///
 /// The metrics `requests` and `good_share` of the run and its workloads cover the whole duration, as if all later
 /// requests had been good. The other metrics cover the time that was simulated.
-#[doc(hidden)]
 pub fn simulate_until_calm(
     loaded: &Loaded,
     fault_at: Time,

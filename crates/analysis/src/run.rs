@@ -35,7 +35,6 @@ use crate::report::Report;
 /// Receives the progress of a run. Its methods are called from several threads.
 pub trait Progress: Sync {
     /// Reports that the run now expects to have this number of `replications` in all.
-    #[doc(hidden)]
     fn planned(&self, _replications: u32) {}
 
     /// Reports that `replication` has simulated the fraction `share` (0 to 1) of its duration, in `events` events.
@@ -177,7 +176,6 @@ fn increments(progress: &dyn crate::Progress) -> impl Fn(f64, u64) {
 
 /// Runs replication `index` again, and reports its progress to `progress` as part of a study. Returns `None` if it did
 /// not complete.
-#[doc(hidden)]
 pub fn replay(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -192,7 +190,6 @@ pub fn replay(
 }
 
 /// Like [`replay`], but each injection records its [sides](models::chaos::Sides). Returns the metrics too.
-#[doc(hidden)]
 pub fn replay_with_sides(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -251,7 +248,6 @@ pub fn assess(
 
 /// The mean number of requests in the system in each sampling interval of the first replication, including the warm-up.
 /// The series ends early if `stop` is set.
-#[doc(hidden)]
 pub fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
     let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
     let setup = Setup { scenario: &cold, inputs, seed: Seed::new(scenario.seed), prepare: &|_| {}, stop };

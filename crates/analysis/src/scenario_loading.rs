@@ -30,7 +30,6 @@ pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnos
 
 /// Validates the composed scenario `source` in each of its environments and experiments. Returns the warnings, or else
 /// the errors. Each appears once, however many combinations have it.
-#[doc(hidden)]
 pub fn check_combinations(source: &Source, folder: &Path) -> Result<Diagnostics, Diagnostics> {
     let (mut warnings, mut errors) = (Vec::new(), Vec::new());
     let combinations = source.combinations();

@@ -48,7 +48,6 @@ impl Template {
     /// # Errors
     ///
     /// Returns the first syntax or type error. Nothing is validated yet.
-    #[doc(hidden)]
     pub fn among(source: Source, opened: &OpenedFiles) -> Result<Template, Diagnostics> {
         let folder = crate::folder_of(source.name()).to_owned();
         let scenarios = opened.iter().filter(|(path, _)| path.to_lowercase().ends_with(".ron"));
@@ -65,7 +64,6 @@ impl Template {
     }
 
     /// The scenario as it is written, which has not been validated.
-    #[doc(hidden)]
     pub fn scenario(&self) -> &Scenario {
         self.0.scenario()
     }
@@ -80,7 +78,6 @@ impl Template {
     }
 
     /// Rebuilds the scenario with `overrides`, which [`load`](Template::load) must already have accepted.
-    #[doc(hidden)]
     pub fn reload(&self, overrides: &[String]) -> Loaded {
         self.0.reload(overrides)
     }

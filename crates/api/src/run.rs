@@ -33,7 +33,6 @@ impl Run {
     /// # Errors
     ///
     /// If a script fails, or the run exceeds the size limit of the simulator.
-    #[doc(hidden)]
     pub fn simulate(loaded: Loaded, schedule: Schedule, progress: &dyn Progress) -> Result<Run, Error> {
         let (report, verdict) = Failure::catch(|| {
             let never = AtomicBool::new(false);
@@ -57,7 +56,6 @@ impl Run {
     }
 
     /// The HTML report that `gameday run` writes for the scenario in `file`.
-    #[doc(hidden)]
     pub fn page(&self, file: &str) -> String {
         let file = crate::shell_words::quoted(file);
         let texts = (self.loaded.text.as_str(), &*self.loaded.scenario.written());
@@ -103,7 +101,6 @@ impl fmt::Display for Run {
 }
 
 /// Whether the scenario asks for an estimate, has an `sla`, or all its faults are too rare for its duration.
-#[doc(hidden)]
 pub fn needs_estimate(scenario: &gameday_spec::schema::Scenario) -> bool {
     let shortest = scenario.faults.iter().map(|fault| fault.when.interval()).min().flatten();
     let has_sla = scenario.services.values().any(|service| service.sla.is_some());

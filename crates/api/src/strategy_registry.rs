@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_types, reason = "only the names of the released strategies are taken")]
 
 use models::balance::{self, Balancer};
+use models::chaos::{NemesisSchedule, Schedule};
 use models::component::cache::{Eviction, EvictionSettings};
 use models::nemesis;
 use models::plugin::{CustomSettings, Family, Registration};
@@ -10,7 +11,7 @@ use models::queue_order;
 use models::rollout::{self, Rollout};
 use models::scale::{self, Autoscaler};
 use models::schedule::{Score, ScorePlugin};
-use models::spec::{Discipline, NemesisSchedule, Schedule};
+use models::service::Discipline;
 
 use super::Error;
 

@@ -3,8 +3,7 @@
 
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{InjectionSpec, Scenario};
-use models::chaos::{BusinessHours, FaultId, Hits, Named};
-use models::spec::{Aim, Candidate, Impact, Schedule, VictimKind};
+use models::chaos::{Aim, BusinessHours, Candidate, FaultId, Hits, Impact, Named, Schedule, VictimKind};
 use sim_core::{Draw, Rng, Seed, SimDuration};
 
 use crate::Question;

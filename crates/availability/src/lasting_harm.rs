@@ -1,6 +1,6 @@
 //! Measures what remains of a fault from which the system has not recovered.
 
-use models::spec::Aim;
+use models::chaos::Aim;
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 

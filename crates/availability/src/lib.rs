@@ -42,9 +42,6 @@ pub use strata::Stratum;
 pub use system::{Measure, Question, write_rate};
 pub use timeline::{Defect, Halt};
 
-/// A hash of the sources of this crate.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
-
 const fn minutes(count: u64) -> sim_core::SimDuration {
     sim_core::SimDuration::from_secs(60 * count)
 }

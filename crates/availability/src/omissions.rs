@@ -1,8 +1,8 @@
 //! Lists what an estimate leaves out of a scenario.
 
 use gameday_spec::schema::{Scenario, Target};
-use models::chaos::Hits;
-use models::spec::{Arrivals, Schedule, Trigger};
+use models::chaos::{Hits, Schedule, Trigger};
+use models::traffic::Arrivals;
 use sim_core::SimDuration;
 
 use crate::failure_process::FailureProcess;

@@ -2,9 +2,8 @@
 
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
-use models::policy::Budget;
 use models::policy::limit::Limiter;
-use models::spec::CallPolicy;
+use models::policy::{Budget, CallPolicy};
 use sim_core::{Rate, SimDuration};
 
 /// The slowest drain of a bucket that an estimate waits for, as a fraction of its rate.

@@ -6,8 +6,7 @@ mod scenario;
 use std::sync::atomic::AtomicBool;
 
 use gameday_spec::schema::{NameOrNumber, Scenario, Target};
-use models::chaos::FaultId;
-use models::spec::{Aim, Candidate, ForcedDraw, MemberChoice, VictimKind};
+use models::chaos::{Aim, Candidate, FaultId, ForcedDraw, MemberChoice, VictimKind};
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
 use sim_core::{Seed, SimDuration, Time};

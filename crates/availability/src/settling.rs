@@ -3,7 +3,7 @@
 
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::Scenario;
-use models::spec::Trigger;
+use models::chaos::Trigger;
 use sim_core::{Seed, SimDuration};
 
 use crate::calendar::Entry;

@@ -3,9 +3,10 @@
 use gameday_spec::inputs::Inputs;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{Fault, Scenario, Workload};
-use models::chaos::{FaultId, Random, Times};
-use models::scale::Scheduled;
-use models::spec::{Autoscaler, CachedEntries, OperatorAction, Prerequisite, Schedule, Trigger};
+use models::chaos::operator::OperatorAction;
+use models::chaos::{FaultId, Prerequisite, Random, Schedule, Times, Trigger};
+use models::component::CachedEntries;
+use models::scale::{Autoscaler, Scheduled};
 use sim_core::order::Order;
 use sim_core::{Seed, SimDuration};
 

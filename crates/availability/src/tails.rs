@@ -6,8 +6,7 @@
 
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{InjectionSpec, Scenario};
-use models::chaos::FaultId;
-use models::spec::{ForcedDraw, Schedule, Trigger};
+use models::chaos::{FaultId, ForcedDraw, Schedule, Trigger};
 use sim_core::{Distribution, Draw, Recordings, Rng, Seed, SimDuration};
 
 use crate::durations::Durations;

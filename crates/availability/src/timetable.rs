@@ -1,7 +1,6 @@
 //! The times of a fault that follows the calendar: on a fixed grid, or in business hours.
 
-use models::chaos::{BusinessHours, Recur};
-use models::spec::Schedule;
+use models::chaos::{BusinessHours, Recur, Schedule};
 use sim_core::{Draw, Rng, SimDuration, Time};
 
 use crate::calendar::Calendar;

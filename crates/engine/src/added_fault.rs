@@ -5,9 +5,8 @@
 use gameday_spec::Loaded;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::Scenario;
-use models::chaos::FaultId;
+use models::chaos::{FaultId, Schedule};
 use models::requests::attribution::Kind;
-use models::spec::Schedule;
 use sim_core::{Seed, Time};
 
 use crate::alerting;
@@ -39,7 +38,7 @@ impl<'a> AddedFault<'a> {
         // waits for an alert, it also depends on a control run, which exists only if something is injected.
         let alters_monitoring = scenario.monitoring.is_some()
             && (until.is_some() || expires_certificate || !alerting::prompts(scenario).is_empty());
-        if until.as_ref().is_some_and(|trigger| trigger.alert_name().is_some()) {
+        if until.as_ref().is_some_and(|trigger| trigger.needs_listener()) {
             // The listener must have measured from the start.
             return None;
         }

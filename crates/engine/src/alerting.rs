@@ -9,8 +9,7 @@
 //! waits for an alert, the control run must come first, and covers the whole duration.
 
 use gameday_spec::schema::{Monitoring, Scenario, Workload};
-use models::chaos::Times;
-use models::spec::{Schedule, Trigger};
+use models::chaos::{Schedule, Times, Trigger};
 use models::traffic::Profile;
 use monitoring::rules::{Alert, COINCIDENCE, Firings, Status};
 use sim_core::results::DegradedPeriod;

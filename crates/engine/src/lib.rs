@@ -19,6 +19,3 @@ pub mod monitor;
 pub mod spans;
 pub mod telemetry;
 pub mod topology;
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -1,6 +1,6 @@
 //! Experiments that run many variants of a scenario.
 //!
-//! - [`study`] runs sweeps, paired comparisons, tuning and the search for mitigations.
+//! - [`study`] runs sweeps, paired comparisons and the search for mitigations.
 //! - [`confirm`] tests the trigger of each incident by running again without it.
 //! - [`scorecard`] tests a system against resilience principles, and [`task`] scores the solution of an exercise.
 //! - [`play`] runs a scenario interactively.
@@ -8,13 +8,9 @@
 //! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
 
 pub mod confirm;
-#[doc(hidden)]
 pub mod drills;
 pub mod paired;
 pub mod play;
 pub mod scorecard;
 pub mod study;
 pub mod task;
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

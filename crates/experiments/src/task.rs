@@ -46,11 +46,6 @@ impl Score {
     pub fn is_fixed(&self) -> bool {
         self.served && self.within_budget
     }
-
-    #[doc(hidden)]
-    pub fn is_mended(&self) -> bool {
-        self.is_fixed()
-    }
 }
 
 impl Attempt {
@@ -88,7 +83,6 @@ impl Attempt {
     }
 
     /// Like [`score`](Attempt::score), with the `conditions` of the run's assessment.
-    #[doc(hidden)]
     pub fn score_with(&self, results: &Results, conditions: &[Condition]) -> Score {
         let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|measured| measured.value);
         let servers_of = |(name, service): (&String, &Service)| {

@@ -30,7 +30,6 @@
 mod applications;
 mod calls;
 pub mod changes;
-#[doc(hidden)]
 pub mod chaos_mesh;
 mod compose;
 mod container_config_files;
@@ -44,7 +43,6 @@ mod kubernetes;
 pub mod layout;
 mod listen_address_mismatches;
 mod nginx;
-#[doc(hidden)]
 pub use gameday_syntax::paths;
 mod port_protocols;
 mod prometheus_rules;
@@ -142,7 +140,3 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
 pub fn read_with(inputs: &[File], files: &dyn FileSystem, options: &Options) -> Result<System, ImportError> {
     stages::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ImportError`")]
-pub use self::ImportError as Mistake;

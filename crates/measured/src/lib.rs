@@ -13,7 +13,7 @@
 //!
 //! ```
 //! # use gameday_spec as language;
-//! use language::text::Source;
+//! use gameday_spec::text::Source;
 //!
 //! let line = |second| format!("::1 - - [10/Oct/2025:13:55:{second:02} +0000] \"GET /cart HTTP/1.1\" 200 512 0.025\n");
 //! let log: String = (0..60).map(line).collect();
@@ -47,7 +47,6 @@ mod structure;
 mod undetermined_values;
 mod unknown_ranges;
 mod validate;
-#[doc(hidden)]
 pub mod verification;
 
 use std::io::Read;
@@ -101,11 +100,6 @@ impl Recordings {
     /// Whether a file with this name and these first bytes is telemetry, as opposed to configuration.
     pub fn is_telemetry(file: &str, begins: &[u8]) -> bool {
         Telemetry::is_telemetry(file, begins)
-    }
-
-    #[doc(hidden)]
-    pub fn is_one(file: &str, begins: &[u8]) -> bool {
-        Self::is_telemetry(file, begins)
     }
 
     /// Reads a telemetry file as a stream. It may be compressed with gzip.
@@ -171,19 +165,16 @@ impl Recordings {
     }
 
     /// The periods that the files of requests and spans cover, in seconds since 1970.
-    #[doc(hidden)]
     pub fn periods(&self) -> &[Range<u64>] {
         &self.periods
     }
 
     /// The traffic of these recordings, which last `seconds`, as a load test of the system in `source`.
-    #[doc(hidden)]
     pub fn as_load_test(&self, source: &Source, seconds: f64) -> Option<LoadTest> {
         calibration_stages::load_test(source, self.evidence(""), seconds)
     }
 
     /// The tests at a higher load, with their names. Calibration fits nothing to them, but narrows its unknowns.
-    #[doc(hidden)]
     pub fn load_tests(&mut self) -> &mut Vec<(String, LoadTest)> {
         &mut self.load_tests
     }
@@ -199,9 +190,3 @@ impl Recordings {
         Ok(Fitted { source, notes, rows: endpoints })
     }
 }
-
-#[doc(hidden)]
-pub use self::EndpointMetrics as Figures;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ImportSummary`")]
-pub use self::ImportSummary as Told;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 
 use crate::base_scenario::{Base, Role, service_path, workload_path};
 use crate::fit::Simulation;

@@ -33,7 +33,6 @@ pub mod anomaly;
 pub mod limits;
 pub mod logs;
 pub mod matcher;
-#[doc(hidden)]
 pub mod memo;
 pub mod promql;
 pub mod rules;
@@ -44,7 +43,3 @@ pub mod slo;
 mod tests;
 pub mod trace_context;
 pub mod watch;
-
-/// A hash of the sources of this crate that affect simulation results.
-#[doc(hidden)]
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

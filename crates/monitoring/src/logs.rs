@@ -10,7 +10,7 @@ use std::fmt::Debug;
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, SettingsError, SimDuration, Time, forward_check, strategies};
+use sim_core::{Bytes, SettingsError, SimDuration, Time, strategies};
 
 /// Log volume per request, and the log shipper that forwards it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -44,8 +44,6 @@ impl Logs {
         }
         self.by.validate().map_err(|error| error.under("by"))
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 strategies! {
@@ -62,13 +60,8 @@ strategies! {
 
 /// The settings of a log shipper.
 pub trait Settings {
-    /// Validates the settings, and returns an error as text.
-    fn check(&self) -> Result<(), String>;
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self) -> Result<(), SettingsError> {
-        self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
-    }
+    /// Validates the settings.
+    fn validate(&self) -> Result<(), SettingsError>;
 
     /// Builds a shipper for log lines of size `line`. The settings have been validated.
     fn build(&self, line: Bytes) -> Box<dyn Ship>;
@@ -106,8 +99,6 @@ impl Settings for Journald {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, _line: Bytes) -> Box<dyn Ship> {
         Box::new(Window { settings: *self, began: None, taken: 0 })
@@ -157,8 +148,6 @@ impl Settings for Buffer {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, line: Bytes) -> Box<dyn Ship> {
         Box::new(Buffered { settings: *self, line: u128::from(line.count()), held: 0, at: Time::ZERO })

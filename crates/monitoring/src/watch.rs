@@ -176,11 +176,6 @@ impl Watch {
         begun
     }
 
-    #[doc(hidden)]
-    pub fn look(&mut self, now: Time) -> Vec<String> {
-        self.evaluate(now)
-    }
-
     /// Ends the run at `now`, and collects the notifications that are due by then.
     pub fn finish(&mut self, now: Time) {
         self.end = Some(now);

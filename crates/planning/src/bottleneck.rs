@@ -6,7 +6,7 @@
 
 use gameday_spec::layout::{Caller, each_call};
 use gameday_spec::schema::{Scenario, split_reference};
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 
 use crate::load_limit_search::Limit;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use gameday_analysis::Template;
 use gameday_spec::Loaded;
@@ -36,8 +36,6 @@ pub struct Question {
     /// The folder of the scenario's data files.
     pub(crate) folder: PathBuf,
     pub(crate) loaded: Loaded,
-    /// The released form of `loaded`, once a program has asked for it.
-    pub(crate) released: OnceLock<language::Loaded>,
     /// The override that adds the default checks, if the scenario has none of its own.
     pub(crate) default_checks: Option<String>,
     /// The services that set `pod.cpu` explicitly in the file, instead of using the default CPU request.
@@ -107,13 +105,11 @@ impl Question {
             template: Arc::new(template),
             folder,
             loaded,
-            released: OnceLock::new(),
             default_checks,
         })
     }
 
     /// The scenario, with the default checks if it has none of its own.
-    #[doc(hidden)]
     pub fn internal_scenario(&self) -> &Loaded {
         &self.loaded
     }

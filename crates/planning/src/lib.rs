@@ -36,7 +36,6 @@ mod load_limit_search;
 mod load_scaling;
 mod next_load_limit;
 mod overload_recovery;
-mod released;
 mod results;
 pub mod review;
 mod sizing;

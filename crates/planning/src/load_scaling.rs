@@ -2,8 +2,7 @@
 
 use gameday_spec::schema::{Scenario, Workload};
 use gameday_spec::text::{self, did_you_mean, key};
-use models::spec::Arrivals;
-use models::traffic::Profile;
+use models::traffic::{Arrivals, Profile};
 use sim_core::{Rate, Ratio, SimDuration, Time};
 
 use crate::variant_results::Trial;

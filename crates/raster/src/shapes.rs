@@ -68,7 +68,7 @@ fn paint_element(element: Node<'_, '_>, scale: f32, canvas: &mut Canvas, glyphs:
             let anchor =
                 ["start", "middle", "end"].iter().position(|own| element.attribute("text-anchor") == Some(own))?;
             let text = Text {
-                words: Vec::from_iter(element.text()?.split_ascii_whitespace()).join(" "),
+                words: Vec::from_iter(element.text().unwrap_or_default().split_ascii_whitespace()).join(" "),
                 at: point("x", "y")? + Point::from_xy(0.0, drop * size),
                 anchor: anchor as f32 / 2.0,
                 size,

@@ -1,7 +1,6 @@
 //! Built-in policy bundles: the default resilience policies of .NET, Resilience4j and Envoy.
 
-use models::policy::Bundle;
-use models::spec::CallPolicy;
+use models::policy::{Bundle, CallPolicy};
 
 use crate::schema::Scenario;
 use crate::text::{Source, deserialize};
@@ -76,7 +75,7 @@ mod tests {
         let scenario: Scenario = deserialize(&Source::new("empty", text)).expect("a scenario");
         for Known { name, .. } in KNOWN {
             for policy in scenario.bundle(name).expect(name) {
-                assert_eq!(policy.check(), Ok(()), "{name}");
+                assert_eq!(policy.validate(), Ok(()), "{name}");
                 policy.for_all_callers();
             }
         }

@@ -11,9 +11,6 @@ pub mod named_targets;
 pub mod schema;
 pub mod text;
 
-use std::borrow::Cow;
-use std::ops::Deref;
-
 use schema::{Fault, Scenario, Service};
 use text::{Diagnostic, Source};
 
@@ -67,24 +64,3 @@ impl Scenario {
         text::write_explained("Scenario", self, source)
     }
 }
-
-/// A [`Scenario`] or its released form. A released method of a shared type accepts both.
-pub trait AsScenario {
-    /// Returns the internal form.
-    fn as_scenario(&self) -> Cow<'_, Scenario>;
-}
-
-impl AsScenario for Scenario {
-    fn as_scenario(&self) -> Cow<'_, Scenario> {
-        Cow::Borrowed(self)
-    }
-}
-
-impl<P: Deref<Target: AsScenario>> AsScenario for P {
-    fn as_scenario(&self) -> Cow<'_, Scenario> {
-        (**self).as_scenario()
-    }
-}
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

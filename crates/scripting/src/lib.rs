@@ -25,7 +25,3 @@ use models::script::Program;
 
 pub use self::compilation::{Text, compile};
 pub use self::runtime_error::Failure;
-
-/// A hash of the sources of this crate that affect simulation results.
-#[doc(hidden)]
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

@@ -16,8 +16,8 @@ use gameday_spec::Loaded;
 use gameday_spec::layout::{Caller, each_call};
 use gameday_spec::schema::{Expect, LIMIT_DEFAULT, Scenario};
 use models::component::{ComponentId, Effect, SideEffect};
+use models::policy::CallPolicy;
 use models::requests::call::CallId;
-use models::spec::CallPolicy;
 use models::world::{Event, Fact, World};
 use sim_core::{Observer, SimDuration, Time, harm, metric};
 

@@ -9,9 +9,8 @@
 //!
 //! # Entry points
 //!
-//! - [`Subject::read`] loads a scenario and its goals.
+//! - [`SearchedScenario::read`] loads a scenario and its goals.
 //! - [`explore()`] searches within [`Limits`], and returns an [`Outcome`] and the [`Scope`] of what was tested.
-//!   [`hunt()`] is its short form.
 //! - [`trace_counterexample`] traces the first request that a [`Finding`] affected.
 //!
 //! # Example
@@ -19,12 +18,12 @@
 //! ```
 //! use std::sync::atomic::AtomicBool;
 //!
-//! use search::{Limits, Subject, hunt};
+//! use search::{Limits, SearchedScenario, Strategy, explore};
 //!
 //! let overrides = ["duration=20s", "warm_up=0s"].map(String::from);
-//! let mut subject = Subject::read("hello", &overrides, &["error_rate < 1%".to_owned()]).unwrap();
+//! let mut subject = SearchedScenario::read("hello", &overrides, &["error_rate < 1%".to_owned()]).unwrap();
 //! let limits = Limits { runs: 6, stop: &AtomicBool::new(false), store: &(), progress: &(), found: &|_| {} };
-//! let outcome = hunt(&mut subject, &[], &limits).unwrap();
+//! let (outcome, _) = explore(&mut subject, &[], &limits, Strategy::default()).unwrap();
 //! assert!(outcome.runs <= 6);
 //! for fault in outcome.finding.iter().flat_map(|finding| &finding.schedule) {
 //!     println!("{}", fault.written());
@@ -38,7 +37,6 @@ mod fault_validation;
 mod goal;
 mod incident_goals;
 mod outcome;
-mod released;
 mod run_comparison;
 mod run_record;
 mod schedule_space;
@@ -47,28 +45,11 @@ mod state_coverage;
 mod surviving_replicas;
 mod tested_scope;
 
-pub use counterexample::CounterexampleTrace;
-pub use explore::{Limits, Strategy};
+pub use counterexample::{CounterexampleTrace, trace_counterexample};
+pub use explore::{Limits, Strategy, explore};
 pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use incident_goals::Incident;
 pub use outcome::{Finding, Missed, Outcome};
-pub use released::{Subject, explore, hunt, trace_counterexample};
+pub use searched_scenario::SearchedScenario;
 pub use tested_scope::{Scope, Untested};
-
-/// The search on the internal types of a scenario, which gameday itself uses.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::counterexample::trace_counterexample;
-    pub use crate::explore::explore;
-    pub use crate::searched_scenario::SearchedScenario;
-}
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CounterexampleTrace`")]
-pub use self::CounterexampleTrace as Testimony;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ScheduledFault`")]
-pub use self::ScheduledFault as Blow;
-#[doc(hidden)]
-pub use self::trace_counterexample as testimony;

@@ -48,7 +48,6 @@ pub struct Finding {
 impl Finding {
     /// Returns the index of the incident that violates the goal. `incidents` must come from a run of the reproducing
     /// scenario, [`text`](Self::text).
-    #[doc(hidden)]
     pub fn incident_in(&self, subject: &SearchedScenario, incidents: &[DegradedPeriod]) -> Option<usize> {
         let check = subject.check(&self.goal, &self.case)?;
         let (from, until) = subject.window(&self.case, check.during);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use models::spec::Disruption;
+use models::chaos::Disruption;
 use sim_core::SimDuration;
 use sim_core::condition::Condition;
 use sim_core::harm::Harm;

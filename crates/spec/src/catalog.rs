@@ -3,15 +3,11 @@
 //! Names and defaults come from the serde types that read the file, and descriptions from their doc comments.
 //! The study file is the exception: its types are in a crate without schemars, so `catalog/study.json` describes them.
 
-#[doc(hidden)]
 pub mod codes;
 mod custom_strategies;
-#[doc(hidden)]
 pub mod definitions;
-#[doc(hidden)]
 pub mod examples;
 mod schema_reader;
-#[doc(hidden)]
 pub mod search;
 
 use serde::Serialize;

@@ -75,13 +75,11 @@ impl<'a> DataFiles<'a> {
     }
 
     /// Reads from `opened` instead of the file system.
-    #[doc(hidden)]
     pub fn among(self, opened: &'a OpenedFiles) -> DataFiles<'a> {
         DataFiles { opened: Some(opened), ..self }
     }
 
     /// The path of `file` among [`OpenedFiles`].
-    #[doc(hidden)]
     pub fn opened_path(self, file: &str) -> String {
         shown(&join(self.folder, file))
     }

@@ -9,8 +9,7 @@ use std::path::Path;
 
 use indexmap::IndexMap;
 use models::scale::Need;
-use models::spec::Arrivals;
-use models::traffic::{BuildContext, Traces};
+use models::traffic::{Arrivals, BuildContext, Traces};
 use monitoring::alertmanager::{Config, Silence};
 use monitoring::anomaly::Anomalies;
 use monitoring::promql::{Query, Selector, Settings};
@@ -21,8 +20,7 @@ use sim_core::{SimDuration, Time};
 
 use self::file_uses::FileUse;
 pub use self::file_uses::FileUses;
-pub use self::prometheus_rule_files::{rule_files, rules_only};
-pub use self::scripts::share_scripts;
+pub use self::prometheus_rule_files::rule_files;
 use crate::csv_recordings::{self, Columns, FileError};
 use crate::data_files::{CachedFiles, DataFiles};
 use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Unknown, UnknownRange, Workload, walk};

@@ -3,17 +3,16 @@
 //! Names are resolved only here. The simulation is assembled in this order, and metrics and reports use the layout to
 //! turn IDs back into names.
 
-use models::chaos::BuildContext;
+use models::chaos::{BuildContext, Schedule};
 use models::cluster::{PoolId, ReplicaSetId};
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
 use models::place::{RegionId, ZoneId};
+use models::policy::CallPolicy;
 use models::raft::MemberId;
 use models::requests::plan::EndpointId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
-use models::spec::CallPolicy;
-use models::spec::Schedule;
 
 use crate::inputs::Inputs;
 use crate::schema::{RaftGroup, Release, Scenario, Target, walk};
@@ -279,6 +278,13 @@ impl<'a> Layout<'a> {
 
     /// The context for building faults and schedules.
     pub fn chaos_context(&self, inputs: &Inputs) -> BuildContext {
+        let mut listened = Vec::new();
+        for trigger in self.scenario.triggers() {
+            if trigger.needs_listener() && !listened.contains(trigger) {
+                listened.push(trigger.clone());
+            }
+        }
+
         BuildContext {
             recordings: inputs.recordings.clone(),
             services: self.scenario.services.keys().cloned().collect(),
@@ -287,11 +293,8 @@ impl<'a> Layout<'a> {
             checks: self.scenario.steady_state.keys().cloned().collect(),
             releases: self.releases.clone(),
             components: self.scenario.components.keys().cloned().collect(),
-            alerts: inputs
-                .alerts()
-                .into_iter()
-                .chain(self.scenario.triggers().filter_map(|trigger| trigger.alert_name()))
-                .collect(),
+            alerts: inputs.alerts(),
+            listened,
             changes: Default::default(),
         }
     }

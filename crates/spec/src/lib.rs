@@ -30,8 +30,6 @@
 //! assert_eq!(loaded.scenario.services["shop"].replica_count(), 3);
 //! ```
 
-use std::borrow::Cow;
-use std::ops::Deref;
 use std::path::Path;
 
 pub mod catalog;
@@ -48,7 +46,7 @@ pub mod validate;
 
 pub use data_files::{DataFiles, OpenedFiles};
 use gameday_schema::named_targets;
-pub use gameday_schema::{AsScenario, SOURCE_HASH as SCHEMA_HASH, bundles, schema, text};
+pub use gameday_schema::{bundles, schema, text};
 pub use gameday_syntax::outages;
 use inputs::Inputs;
 pub use scenario_template::Template;
@@ -69,6 +67,11 @@ pub struct Loaded {
 }
 
 impl Loaded {
+    /// Serialises the scenario to RON, including all defaults.
+    pub fn written(&self) -> String {
+        self.scenario.written()
+    }
+
     /// Fills in the defaults of a valid `scenario`.
     fn new(mut scenario: Scenario, mut inputs: Inputs, source: &Source) -> Loaded {
         scenario.fill_in();
@@ -86,24 +89,6 @@ impl Loaded {
         let mut inputs = self.inputs.clone();
         inputs.guessed_unknowns.clear();
         Loaded { scenario: self.scenario.uneventful(), inputs, text: self.text.clone(), guesses: self.guesses.clone() }
-    }
-}
-
-/// A [`Loaded`] or its released form. A released method of a shared type accepts both.
-pub trait AsLoaded {
-    /// Returns the internal form.
-    fn as_loaded(&self) -> Cow<'_, Loaded>;
-}
-
-impl AsLoaded for Loaded {
-    fn as_loaded(&self) -> Cow<'_, Loaded> {
-        Cow::Borrowed(self)
-    }
-}
-
-impl<P: Deref<Target: AsLoaded>> AsLoaded for P {
-    fn as_loaded(&self) -> Cow<'_, Loaded> {
-        (**self).as_loaded()
     }
 }
 
@@ -154,8 +139,3 @@ fn settle(scenario: &mut Scenario, source: &Source) -> Vec<Problem> {
 pub fn description(source: &Source) -> Result<String, Diagnostic> {
     Scenario::from_source(source).map(|scenario| scenario.description)
 }
-
-/// A hash of the sources of this crate that affect simulation results.
-pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
-
-pub use scripting::SOURCE_HASH as SCRIPTING_HASH;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use models::chaos::{JournalSubject, LiveSource, MetricLimit, ServiceLevel, Statistic, Trigger};
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::Kind;
 use models::script::Parameter;
-use models::spec::{JournalSubject, LiveSource, MetricLimit, ServiceLevel, Statistic, Trigger};
 use models::world::Gauge;
 use sim_core::{Rate, Ratio, SimDuration, metric};
 

@@ -134,13 +134,11 @@ impl Diagnostic {
     }
 
     /// The part of the [line](Diagnostic::shown) that the diagnostic underlines.
-    #[doc(hidden)]
     pub fn underlined(&self) -> Option<&str> {
         self.excerpt.as_ref().map(|excerpt| &excerpt.line[excerpt.marked.clone()])
     }
 
     /// The text that the diagnostic suggests in place of what it [underlines](Diagnostic::underlined).
-    #[doc(hidden)]
     pub fn replacement(&self) -> Option<&str> {
         self.excerpt.as_ref()?.replacement.as_deref()
     }
@@ -179,14 +177,12 @@ pub struct Problem {
     /// the whole file.
     pub path: String,
     /// The byte range of the problem, if the path does not identify it.
-    #[doc(hidden)]
     pub span: Option<Range<usize>>,
     /// What is wrong, in one line.
     pub message: String,
     /// A suggested fix.
     pub help: Option<String>,
     /// The edit that `help` proposes. It is boxed, so that a `Result` with a problem stays small.
-    #[doc(hidden)]
     pub correction: Option<Box<Correction>>,
 }
 
@@ -203,7 +199,6 @@ impl Problem {
     }
 
     /// Adds the help and the correction of `suggestion`.
-    #[doc(hidden)]
     #[must_use]
     pub fn suggest(self, suggestion: Suggestion) -> Problem {
         Problem { help: Some(suggestion.help), correction: suggestion.correction.map(Box::new), ..self }

@@ -49,19 +49,16 @@ impl Source {
     }
 
     /// The guesses, each with the lines of the current text that it covers.
-    #[doc(hidden)]
     pub fn marked_lines(&self) -> Vec<MarkedLines> {
         self.tree_with_guesses().map(|root| self.marked_lines_of(&root)).unwrap_or_default()
     }
 
     /// The tree of the text. `None` if it cannot have a guess, which saves parsing it.
-    #[doc(hidden)]
     pub fn tree_with_guesses(&self) -> Option<Item> {
         self.text().contains(GUESS).then(|| Item::parse(self).ok()).flatten()
     }
 
     /// The guesses in `root`, which must be the tree of this text.
-    #[doc(hidden)]
     pub fn marked_lines_of(&self, root: &Item) -> Vec<MarkedLines> {
         let text = self.text();
         let mut marks = BTreeMap::new();

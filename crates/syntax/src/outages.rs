@@ -1,7 +1,7 @@
 //! The outage scenarios in `scenarios/outages/`, embedded in the binary so that they can be run by name.
 
 macro_rules! files {
-    ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!(env!("OUTAGES_FOLDER"), $name, ".ron")))),*] };
+    ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!("../../../scenarios/outages/", $name, ".ron")))),*] };
 }
 
 /// The name and scenario text of each built-in outage, oldest first.

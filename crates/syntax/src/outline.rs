@@ -13,9 +13,7 @@ use crate::scan;
 /// The values of a RON text and their byte ranges.
 #[derive(Debug)]
 pub struct Outline<'a> {
-    #[doc(hidden)]
     pub text: &'a str,
-    #[doc(hidden)]
     pub root: Node,
 }
 
@@ -158,7 +156,6 @@ impl<'a> Outline<'a> {
     }
 
     /// Follows `path` as far as it exists. Returns the last value reached and the remaining segments.
-    #[doc(hidden)]
     pub fn follow<'p>(&self, path: &'p [Segment]) -> (Hit<'_>, &'p [Segment]) {
         let mut hit = Hit { node: &self.root, key: None };
         for (done, segment) in path.iter().enumerate() {
@@ -172,7 +169,6 @@ impl<'a> Outline<'a> {
     }
 
     /// The innermost value or key that holds the byte `offset`, and its path.
-    #[doc(hidden)]
     pub fn at(&self, offset: usize) -> (Path, Hit<'_>) {
         let mut path = Path::default();
         let mut hit = Hit { node: &self.root, key: None };
@@ -189,7 +185,6 @@ impl<'a> Outline<'a> {
 
     /// The bytes that a diagnostic underlines. That is all of a scalar value. For a bracketed value it is the name, or
     /// else the key, or else the opening bracket.
-    #[doc(hidden)]
     pub fn head(&self, hit: &Hit<'_>) -> Range<usize> {
         match (&hit.node.kind, &hit.key) {
             (Kind::Group(group), _) if !group.name.is_empty() => group.name.clone(),
@@ -200,7 +195,6 @@ impl<'a> Outline<'a> {
     }
 
     /// Describes a value for error messages: "the number 250", "a list".
-    #[doc(hidden)]
     pub fn describe(&self, node: &Node) -> String {
         let raw = shortened(&self.text[node.span.clone()]);
         match &node.kind {

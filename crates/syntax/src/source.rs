@@ -132,7 +132,6 @@ impl Source {
     }
 
     /// Reads a file as [`read_or_built_in`](Source::read_or_built_in) does, but does not compose it.
-    #[doc(hidden)]
     pub fn read_as_written(path: &str, built_in: &[(&str, &str)]) -> Result<Source, Diagnostic> {
         if let Some((_, text)) = built_in.iter().find(|(name, _)| *name == path && !FilePath::new(path).is_file()) {
             let local = format!("{path}.ron");
@@ -188,14 +187,12 @@ impl Source {
     }
 
     /// Whether the text contains `word`. The search is many times slower if a crate without optimisation inlines it.
-    #[doc(hidden)]
     #[inline(never)]
     pub fn mentions(&self, word: &str) -> bool {
         self.text.contains(word)
     }
 
     /// This source with spaces in place of `span`. All locations stay valid.
-    #[doc(hidden)]
     pub fn blanked(&self, span: Range<usize>) -> Source {
         let mut blanked = self.clone();
         blanked.text.replace_range(span.clone(), &" ".repeat(span.len()));
@@ -204,7 +201,6 @@ impl Source {
 
     /// Returns a copy of this source without the byte ranges `removed`, which must be sorted. The remaining text still
     /// maps to its original locations.
-    #[doc(hidden)]
     pub fn without(&self, removed: &[Range<usize>]) -> Source {
         let starts = [0].into_iter().chain(removed.iter().map(|span| span.end));
         let ends = removed.iter().map(|span| span.start).chain([self.text.len()]);
@@ -238,7 +234,6 @@ impl Source {
     }
 
     /// Where each of the bytes at `offsets` was written: `shop.ron:12`, or `--set`.
-    #[doc(hidden)]
     pub fn positions(&self, offsets: &[usize]) -> Vec<String> {
         let lines = self.file_lines();
         let position = |offset: &usize| match self.origin(*offset) {
@@ -255,7 +250,6 @@ impl Source {
     }
 
     /// Whether an override has set the value at `path`, a part of it, or a value around it.
-    #[doc(hidden)]
     pub fn has_override_at(&self, path: &str) -> bool {
         let Ok(Path(wanted)) = Path::parse(path) else { return false };
         let agrees = |(own, wanted): (&Segment, &Segment)| match (own, wanted) {
@@ -267,7 +261,6 @@ impl Source {
     }
 
     /// Whether the byte `offset` of the text came from an override.
-    #[doc(hidden)]
     pub fn is_override(&self, offset: usize) -> bool {
         self.origin(offset).file().is_none()
     }

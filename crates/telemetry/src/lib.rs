@@ -6,7 +6,6 @@
 
 mod error;
 mod input;
-#[doc(hidden)]
 pub mod load_tests;
 pub mod logs;
 pub mod metrics;

@@ -19,12 +19,6 @@ pub struct Role {
 }
 
 impl World {
-    /// Narrows the `target` and the `from` of a fault to the pods with these roles.
-    #[doc(hidden)]
-    pub fn set_roles(&mut self, fault: FaultId, target: Role, from: Role) {
-        self.chaos.roles.insert(fault, [target, from]);
-    }
-
     /// The database of which a pod leads a shard, and the pod's replica.
     pub(super) fn led_by(&self, pod: PodId) -> Option<(ComponentId, ReplicaId)> {
         let replica = self.cluster[pod].replica?;
@@ -42,14 +36,17 @@ impl World {
 
     /// The pods of `target` that have the role which a fault asks for. `None` if it asks for none.
     pub(super) fn pods_in_role(&self, fault: FaultId, target: &Target) -> Option<Vec<PodId>> {
-        let [role, _] = *self.chaos.roles.get(&fault)?;
-        let pods = self.cluster.pods_in(target).into_iter().filter(|pod| self.has_role(*pod, role));
-        (role != Role::default()).then(|| pods.collect())
+        let role = self.chaos.faults[fault].target_role;
+        if role == Role::default() {
+            return None;
+        }
+
+        Some(self.cluster.pods_in(target).into_iter().filter(|pod| self.has_role(*pod, role)).collect())
     }
 
     /// The pods of `target`, running or not, that lead a shard and can hand it to a follower.
     pub(super) fn leaders_with_successor(&self, now: Time, fault: FaultId, target: &Target) -> Vec<PodId> {
-        let [role, _] = self.chaos.roles.get(&fault).copied().unwrap_or_default();
+        let role = self.chaos.faults[fault].target_role;
         let mut pods = self.cluster.pods_in(target);
         for pod in self.cluster.stuck_pods_in(target) {
             if !pods.contains(&pod) {
@@ -66,9 +63,10 @@ impl World {
     /// Narrows `from` to one pod with the role that a fault asks for, if it asks for one. Returns false if there is
     /// none.
     pub(super) fn choose_sending_pod(&self, fault: FaultId, from: &mut Target, rng: &mut Rng) -> bool {
-        let Some(&[_, role]) = self.chaos.roles.get(&fault).filter(|[_, role]| *role != Role::default()) else {
+        let role = self.chaos.faults[fault].from_role;
+        if role == Role::default() {
             return true;
-        };
+        }
 
         let mut pods = self.cluster.pods_in(from);
         pods.retain(|pod| self.has_role(*pod, role));

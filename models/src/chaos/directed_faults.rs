@@ -118,7 +118,6 @@ impl Chaos {
     }
 }
 
-#[doc(hidden)]
 impl World {
     /// Suspends the schedules of `faults`, before the world starts. All other faults must wait for triggers.
     pub fn direct_faults(&mut self, faults: BTreeSet<FaultId>) {
@@ -187,7 +186,7 @@ impl World {
             let seed = seed.replication(id.0.into());
             self.chaos.faults[id].rng = seed.stream("victims");
             self.chaos.faults[id].times = seed.stream("times");
-            if let Some((_, rng)) = self.chaos.durations.get_mut(&id) {
+            if let Some((_, rng)) = &mut self.chaos.faults[id].random_duration {
                 *rng = seed.stream("durations");
             }
         }
@@ -198,13 +197,13 @@ impl World {
         let facts = cx.facts().len();
         let chaos = &mut self.chaos;
         let injection = InjectionId(chaos.injections);
-        let durations = chaos.durations.remove_entry(&id);
-        let member_choices = chaos.member_choices.clone();
-        if let Aim::Member(_, member) = aim {
-            chaos.member_choices.insert(id, MemberChoice::Number(member.0.into()));
-        }
 
         let fault = &mut chaos.faults[id];
+        let random_duration = fault.random_duration.take();
+        let target_member = fault.target_member;
+        if let Aim::Member(_, member) = aim {
+            fault.target_member = Some(MemberChoice::Number(member.0.into()));
+        }
         let narrowed = aim.narrow(&fault.target);
         let target = std::mem::replace(&mut fault.target, narrowed);
         let schedule = std::mem::replace(&mut fault.schedule, Box::new(Times(Vec::new())));
@@ -215,8 +214,8 @@ impl World {
         fault.target = target;
         fault.schedule = schedule;
         fault.lasts = lasts;
-        self.chaos.member_choices = member_choices;
-        self.chaos.durations.extend(durations);
+        fault.target_member = target_member;
+        fault.random_duration = random_duration;
         self.drain_agenda(cx);
         self.listen_to_facts(cx, facts);
         injection

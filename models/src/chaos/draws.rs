@@ -62,7 +62,6 @@ impl Draws {
 
 impl World {
     /// The random choices of each fault that has had any.
-    #[doc(hidden)]
     pub fn draws(&self) -> &BTreeMap<FaultId, Draws> {
         &self.chaos.draws
     }

@@ -54,17 +54,17 @@ impl World {
         let id = injection.fault();
         let Fault { hits, ref schedule, .. } = self.chaos.faults[id];
 
-        let are_victims_by_role = match (named, self.chaos.member_choices.get(&id)) {
+        let are_victims_by_role = match (named, self.chaos.faults[id].target_member) {
             _ if injection.members.is_empty() || !injection.is_outside_pods || hits == Hits::Seats => false,
             (Some(named), _) => named.knows_roles,
-            (None, Some(choice)) => *choice == MemberChoice::Leader,
+            (None, Some(choice)) => choice == MemberChoice::Leader,
             // Without a choice, a fault takes the leader first.
             (None, None) => {
                 !schedule.is_per_candidate()
                     && injection.members.len() < self.first_members(cx, injection.target(), hits, usize::MAX).len()
             }
         };
-        let are_senders_by_role = self.chaos.sender_choices.get(&id) == Some(&MemberChoice::Leader)
+        let are_senders_by_role = self.chaos.faults[id].from_member == Some(MemberChoice::Leader)
             || named.is_some_and(|named| named.knows_roles);
 
         let mut stores = BTreeSet::new();

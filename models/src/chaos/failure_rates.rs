@@ -1,19 +1,13 @@
 //! Applies failure rates that are stated for each possible victim, and draws repair times.
 
 use gameday_algorithms::ids::FaultId;
+use sim_core::SimDuration;
 use sim_core::sim::Cx;
-use sim_core::{Rng, Sampler, SimDuration};
 
 use super::{Chaos, Hits};
 use crate::world::World;
 
 impl World {
-    /// Makes each injection of a fault draw its duration, instead of using `lasts`.
-    #[doc(hidden)]
-    pub fn set_random_duration(&mut self, fault: FaultId, duration: Sampler, rng: Rng) {
-        self.chaos.durations.insert(fault, (duration, rng));
-    }
-
     /// Whether a fault that is due takes place.
     pub(super) fn strikes(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> bool {
         if !self.chaos.faults[id].schedule.is_per_candidate() {
@@ -45,7 +39,8 @@ impl World {
 impl Chaos {
     /// Draws the duration of a fault's next injection. `None` if it has no time limit.
     pub(super) fn draw_duration(&mut self, id: FaultId) -> Option<SimDuration> {
-        let Some((sampler, rng)) = self.durations.get_mut(&id) else { return self.faults[id].lasts };
+        let fault = &mut self.faults[id];
+        let Some((sampler, rng)) = &mut fault.random_duration else { return fault.lasts };
         let duration = self.direction.take_forced_duration(id).unwrap_or_else(|| sampler.draw(rng));
         Some(duration.max(SimDuration::from_nanos(1)))
     }

@@ -83,11 +83,6 @@ impl Injection {
         self.affects_new_pods = !self.target.is_drawn();
     }
 
-    #[doc(hidden)]
-    pub fn meets_newcomers(&mut self) {
-        self.include_new_pods()
-    }
-
     /// The pods or members whose messages are affected, if the target selects a random subset.
     pub(super) fn drawn(&self) -> Option<Drawn> {
         fn sorted<T: Ord + Clone>(drawn: &[T]) -> Vec<T> {
@@ -141,7 +136,6 @@ impl World {
     }
 
     /// Whether the control plane watches the nodes, which it does from the start if any of them can fail.
-    #[doc(hidden)]
     pub fn monitors_nodes(&self) -> bool {
         self.cluster.needs_monitoring(self.chaos.targets_nodes(&self.cluster))
     }
@@ -151,7 +145,6 @@ impl World {
     /// # Panics
     ///
     /// Panics if the fault is first due in the past.
-    #[doc(hidden)]
     pub fn start_added_fault(&mut self, cx: &mut Cx<'_, World>, id: FaultId) {
         self.chaos.schedule_injection(cx, id, None);
     }
@@ -167,12 +160,6 @@ impl World {
     /// [`MemoryStress`](super::MemoryStress). Call this before the fault is injected.
     pub fn set_target_container(&mut self, fault: FaultId, container: &str) {
         self.cluster.set_target_container(fault, container);
-    }
-
-    /// Makes a fault also affect the matching pods that start while it is active.
-    #[doc(hidden)]
-    pub fn extend_to_new_pods(&mut self, fault: FaultId) {
-        self.chaos.on_new_pods.insert(fault);
     }
 
     /// Enables the guard: if a steady-state check fails while a fault is active, all faults are ended.
@@ -423,13 +410,12 @@ impl World {
 }
 
 impl Fault {
-    /// Creates a fault that follows the built `schedule`, targets everything and never ends. Its random streams derive
+    /// Creates a fault that follows `schedule`, targets everything and never ends. Its random streams derive
     /// from `seed` and `name`.
-    #[doc(hidden)]
-    pub fn on_schedule(
+    pub fn new(
         name: &str,
         disruption: &dyn super::Settings,
-        schedule: Box<dyn super::Recur>,
+        schedule: &super::Schedule,
         context: &super::BuildContext,
         seed: Seed,
     ) -> Fault {
@@ -441,8 +427,14 @@ impl Fault {
             ends_by_command: disruption.ends_by_command(),
             target: Target::default(),
             from: Target::default(),
-            schedule,
+            target_role: super::Role::default(),
+            from_role: super::Role::default(),
+            target_member: None,
+            from_member: None,
+            affects_new_pods: false,
+            schedule: schedule.build(context),
             lasts: None,
+            random_duration: None,
             until: None,
             people: None,
             identity: hash_name(name),
@@ -456,11 +448,6 @@ impl Fault {
         self.people = Some(Operator { takes, command: action.is_command() });
         self.ends_by_command = action.is_command();
         self
-    }
-
-    #[doc(hidden)]
-    pub fn by_people(self, action: &dyn Act, takes: Sampler) -> Fault {
-        self.by_operator(action, takes)
     }
 
     /// Draws the operator's response time. It is zero for a fault.

@@ -1,9 +1,8 @@
 //! Fires the triggers that wait for an entry of the journal, or for a metric to cross a limit.
 //!
 //! The journal and the metrics are made from facts, so the listener reads the same facts after each event.
-//! [`Occurrence`] is released and cannot gain variants, so each of these triggers fires as an alert of its own.
 
-use gameday_algorithms::ids::{AlertId, ConsensusGroupId, ServiceId};
+use gameday_algorithms::ids::{ConsensusGroupId, ServiceId, TriggerId};
 use gameday_algorithms::policy::Turn;
 use gameday_algorithms::self_healing::{Action, Affected};
 use sim_core::sim::Cx;
@@ -12,7 +11,7 @@ use sim_core::{SimDuration, Time};
 use super::live_metric::{LiveMetric, LiveSource};
 use super::trigger::Trigger;
 use super::{Chaos, Occurrence};
-use crate::world::{Fact, Subsystem, World};
+use crate::world::{Event, Fact, World};
 
 /// What an entry of the journal is about.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,14 +35,14 @@ pub(super) struct Listener {
 
 #[derive(Clone)]
 struct AwaitedEntry {
-    alert: AlertId,
+    id: TriggerId,
     trigger: Trigger,
     subjects: Vec<JournalSubject>,
 }
 
 #[derive(Clone)]
 struct Limit {
-    alert: AlertId,
+    id: TriggerId,
     metric: usize,
     /// The values between these two fire the trigger.
     range: (f64, f64),
@@ -53,42 +52,40 @@ struct Limit {
 
 impl Chaos {
     pub(crate) fn start_limits(&mut self, cx: &mut Cx<'_, World>) {
-        for (token, limit) in (0..).zip(&self.listener.limits) {
-            cx.after(limit.window, Subsystem::MetricLimit.timer(token));
+        for (index, limit) in (0..).zip(&self.listener.limits) {
+            cx.after(limit.window, Event::CheckLimit { limit: index });
         }
     }
 }
 
 impl World {
-    /// Fires `alert` whenever `trigger` happens to one of the `subjects`. Call this before the world starts.
-    #[doc(hidden)]
-    pub fn await_entry(&mut self, alert: AlertId, trigger: Trigger, subjects: Vec<JournalSubject>) {
+    /// Fires the trigger `id` whenever it happens to one of the `subjects`. Call this before the world starts.
+    pub fn await_entry(&mut self, id: TriggerId, trigger: Trigger, subjects: Vec<JournalSubject>) {
         self.chaos.listener.is_on = true;
-        self.chaos.listener.entries.push(AwaitedEntry { alert, trigger, subjects });
+        self.chaos.listener.entries.push(AwaitedEntry { id, trigger, subjects });
     }
 
-    /// Fires `alert` whenever a metric enters an open `range`. Call this before the world starts.
-    #[doc(hidden)]
-    pub fn await_limit(&mut self, alert: AlertId, source: LiveSource, range: (f64, f64), window: SimDuration) {
+    /// Fires the trigger `id` whenever a metric enters an open `range`. Call this before the world starts.
+    pub fn await_limit(&mut self, id: TriggerId, source: LiveSource, range: (f64, f64), window: SimDuration) {
         let metric = self.add_live_metric(source);
-        self.chaos.listener.limits.push(Limit { alert, metric, range, window, is_crossed: false });
+        self.chaos.listener.limits.push(Limit { id, metric, range, window, is_crossed: false });
     }
 
-    pub(crate) fn check_limit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let value = self.read_live_metric(cx.now, self.chaos.listener.limits[token as usize].metric);
-        let limit = &mut self.chaos.listener.limits[token as usize];
-        cx.after(limit.window, Subsystem::MetricLimit.timer(token));
+    pub(crate) fn check_limit(&mut self, cx: &mut Cx<'_, World>, index: u32) {
+        let value = self.read_live_metric(cx.now, self.chaos.listener.limits[index as usize].metric);
+        let limit = &mut self.chaos.listener.limits[index as usize];
+        cx.after(limit.window, Event::CheckLimit { limit: index });
         if value.is_nan() || self.cluster.are_autoscalers_paused {
             return;
         }
 
         let was_crossed = std::mem::replace(&mut limit.is_crossed, limit.range.0 < value && value < limit.range.1);
-        let Limit { alert, window, is_crossed, .. } = *limit;
+        let Limit { id, window, is_crossed, .. } = *limit;
         if is_crossed && !was_crossed {
-            self.chaos.occurred(cx, Occurrence::Rang(alert));
+            self.chaos.occurred(cx, Occurrence::Heard(id));
         } else if is_crossed {
             // The metric may have been beyond the limit before an injection began.
-            self.chaos.end_on(cx, &Occurrence::Rang(alert), window);
+            self.chaos.end_on(cx, &Occurrence::Heard(id), window);
         }
     }
 
@@ -118,14 +115,14 @@ impl World {
 
     #[inline(never)]
     fn fire_entries(&mut self, cx: &mut Cx<'_, World>, first: usize) {
-        let mut alerts = Vec::new();
+        let mut fired = Vec::new();
         for fact in &cx.facts()[first..] {
             let entries = self.chaos.listener.entries.iter();
-            alerts.extend(entries.filter(|entry| self.is_awaited_entry(entry, fact)).map(|entry| entry.alert));
+            fired.extend(entries.filter(|entry| self.is_awaited_entry(entry, fact)).map(|entry| entry.id));
         }
 
-        for alert in alerts {
-            self.chaos.occurred(cx, Occurrence::Rang(alert));
+        for id in fired {
+            self.chaos.occurred(cx, Occurrence::Heard(id));
         }
     }
 

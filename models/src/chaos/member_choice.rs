@@ -28,36 +28,24 @@ pub enum MemberChoice {
 impl Chaos {
     /// Whether the roles that a fault names decide if it hits the leader. Otherwise an election does.
     pub(super) fn names_role(&self, fault: FaultId) -> bool {
-        let choices = [&self.member_choices, &self.sender_choices].map(|map| map.get(&fault).copied());
+        let choices = [self.faults[fault].target_member, self.faults[fault].from_member];
         let has_number = choices.iter().any(|choice| matches!(choice, Some(MemberChoice::Number(_))));
         choices.contains(&Some(MemberChoice::Leader)) || choices.contains(&Some(MemberChoice::Follower)) && !has_number
     }
 }
 
 impl World {
-    /// Aims a fault at a member of the Raft groups that it targets. The fault's target must have a `count`.
-    #[doc(hidden)]
-    pub fn set_target_member(&mut self, fault: FaultId, choice: MemberChoice) {
-        self.chaos.member_choices.insert(fault, choice);
-    }
-
-    /// Restricts a network fault to the messages that one member sends. The fault's `from` must have a `count`.
-    #[doc(hidden)]
-    pub fn set_sending_member(&mut self, fault: FaultId, choice: MemberChoice) {
-        self.chaos.sender_choices.insert(fault, choice);
-    }
-
     pub(super) fn choose_senders(
         &mut self,
         cx: &mut Cx<'_, World>,
         id: FaultId,
         rng: &mut Rng,
     ) -> Option<Vec<GroupMember>> {
-        let choice = *self.chaos.sender_choices.get(&id)?;
+        let choice = self.chaos.faults[id].from_member?;
         let from = self.chaos.faults[id].from.clone();
 
         let mut receivers = Vec::new();
-        if let Some(&number @ MemberChoice::Number(_)) = self.chaos.member_choices.get(&id) {
+        if let Some(number @ MemberChoice::Number(_)) = self.chaos.faults[id].target_member {
             let target = self.chaos.faults[id].target.clone();
             receivers = self.choose_members(cx, id, (&target, Some(number)), &[], rng);
         }

@@ -72,11 +72,22 @@ pub use target::Target;
 pub use trigger::{Awaited, Occurrence};
 pub use victims::{Sides, Victims};
 
-use crate::component::Transits;
 #[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::chaos::{Disruption, On, Schedule, Trigger};
-use crate::spec::Properties;
+pub use self::database_roles::Role;
+pub use self::directed_faults::{Aim, Candidate, ForcedDraw};
+pub use self::draws::{Draws, VictimKind};
+pub use self::faults::Disruption;
+pub use self::faults::drain::DrainFault;
+pub use self::listener::JournalSubject;
+pub use self::live_metric::{LiveSource, ServiceLevel, Statistic};
+pub use self::member_choice::MemberChoice;
+pub use self::properties::{Impact, NodeLoss, Prerequisite, Properties, ReplicationReach, Slowdown};
+pub use self::schedule::nemesis::NemesisSchedule;
+pub use self::schedule::{On, Schedule};
+pub use self::trigger::{MetricLimit, Trigger};
+use crate::component::Transits;
 use crate::world::World;
+pub use gameday_algorithms::ids::TriggerId;
 
 /// The kind of object that a fault affects. It decides how victims are selected from the [`Target`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,13 +148,11 @@ pub trait Disrupt: DynClone {
     }
 
     /// Whether the victims are the leaders of a database that can hand over to a follower.
-    #[doc(hidden)]
     fn selects_leaders(&self) -> bool {
         false
     }
 
     /// Whether a fault on the pods of a whole zone or region also affects the Raft members there.
-    #[doc(hidden)]
     fn includes_members(&self) -> bool {
         false
     }
@@ -151,13 +160,11 @@ pub trait Disrupt: DynClone {
     /// The strengths that a nemesis can set, from no effect to that of the settings. The default is none.
     ///
     /// Validation finds what is not modelled from the settings, so a fault must never be stronger than they say.
-    #[doc(hidden)]
     fn strengths(&self) -> Option<RangeInclusive<f64>> {
         None
     }
 
     /// Sets one of the [`strengths`](Self::strengths) for the following calls of [`inject`](Self::inject).
-    #[doc(hidden)]
     fn set_strength(&mut self, _strength: f64) {}
 }
 
@@ -188,14 +195,9 @@ impl<T: Recur + Clone + 'static> Build<dyn Recur> for T {
 /// The settings of a fault: they validate themselves and describe what the fault needs. Only [`hits`](Self::hits) is
 /// required.
 pub trait Settings: Build<dyn Disrupt> {
-    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    /// Validates the settings. The default accepts all settings.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check())
+        Ok(())
     }
 
     /// Returns the kind of object that the fault affects.
@@ -249,13 +251,11 @@ pub trait Settings: Build<dyn Disrupt> {
     }
 
     /// Describes the fault to validation and analysis.
-    #[doc(hidden)]
     fn properties(&self) -> Properties {
         Properties::default()
     }
 
     /// Validates what the settings must also satisfy if the target is a component. The default accepts all settings.
-    #[doc(hidden)]
     fn validate_for_component(&self) -> Result<(), SettingsError> {
         Ok(())
     }
@@ -316,6 +316,8 @@ pub struct BuildContext {
     pub components: Vec<String>,
     /// The names of all alerts that could fire.
     pub alerts: Vec<String>,
+    /// The distinct triggers that [need the listener](Trigger::needs_listener).
+    pub listened: Vec<Trigger>,
     /// The resolved changes of each [`Set`](operator::Set) action.
     pub changes: operator::Changes,
 }
@@ -349,6 +351,10 @@ impl BuildContext {
     fn alert(&self, name: &str) -> AlertId {
         AlertId(index(&self.alerts, name))
     }
+
+    fn listened(&self, trigger: &Trigger) -> TriggerId {
+        TriggerId(self.listened.iter().position(|other| other == trigger).expect("the trigger is listed") as u32)
+    }
 }
 
 fn index(list: &[String], name: &str) -> u16 {
@@ -370,10 +376,22 @@ pub struct Fault {
     pub target: Target,
     /// The source of the affected messages, for a network fault. The default is all sources.
     pub from: Target,
+    /// The roles in a database to which `target` is narrowed.
+    pub target_role: Role,
+    /// The roles in a database to which `from` is narrowed.
+    pub from_role: Role,
+    /// The member of the targeted Raft groups that the fault hits. It needs a `count` in `target`.
+    pub target_member: Option<MemberChoice>,
+    /// The member to whose messages a network fault is restricted. It needs a `count` in `from`.
+    pub from_member: Option<MemberChoice>,
+    /// Whether the fault also affects the matching pods that start while it is active.
+    pub affects_new_pods: bool,
     /// When the fault is injected.
     pub schedule: Box<dyn Recur>,
     /// The duration of each injection, or `None` for no time limit.
     pub lasts: Option<SimDuration>,
+    /// The distribution from which each injection draws its duration instead, and the random stream for that.
+    pub random_duration: Option<(Sampler, Rng)>,
     /// An event that ends an injection early when it occurs.
     pub until: Option<Awaited>,
     /// The operator, if this is an operator action.
@@ -411,14 +429,6 @@ pub(crate) struct Chaos {
     nemeses: nemeses::Nemeses,
     direction: directed_faults::Direction,
     draws: BTreeMap<FaultId, draws::Draws>,
-    member_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
-    /// The distribution and the random stream of each fault whose duration varies.
-    durations: BTreeMap<FaultId, (Sampler, Rng)>,
-    sender_choices: BTreeMap<FaultId, member_choice::MemberChoice>,
-    /// The roles in a database that a fault's `target` and `from` ask for.
-    roles: BTreeMap<FaultId, [database_roles::Role; 2]>,
-    /// The faults that also affect the pods that start later.
-    on_new_pods: BTreeSet<FaultId>,
     /// The active network fault rules.
     links: Links,
     /// The servers of remote components.
@@ -487,11 +497,3 @@ fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError>
         _ => Ok(()),
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BuildContext`")]
-pub use self::BuildContext as Surroundings;
-#[doc(hidden)]
-pub use self::Operator as People;
-#[doc(hidden)]
-pub use self::operator as people;

@@ -43,9 +43,7 @@ impl World {
             _ if is_remote || fault.people.is_some() || fault.target.workload.is_some() => None,
             Hits::Named | Hits::Calls => None,
             Hits::Members | Hits::Seats => Some(VictimType::Member),
-            _ if fault.target.component.is_some() || self.chaos.member_choices.contains_key(&id) => {
-                Some(VictimType::Member)
-            }
+            _ if fault.target.component.is_some() || fault.target_member.is_some() => Some(VictimType::Member),
             Hits::Pods | Hits::Messages => Some(VictimType::Pod),
             Hits::Nodes => Some(VictimType::Node),
             Hits::Zones => Some(VictimType::Zone),

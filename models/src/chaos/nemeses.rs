@@ -9,11 +9,9 @@ use sim_core::{Draw, EventHandle, Rng, SimDuration, Time};
 
 use super::live_metric::LiveSource;
 use super::{Awaited, Chaos, Fault, Hits, Injection, Occurrence};
-use crate::world::{Event, Subsystem, World};
+use crate::world::{Event, World};
 
-/// Marks the timer of an evaluation that a trigger has caused.
-const TRIGGERED: u64 = 1 << 32;
-/// The least time between two such evaluations, so that a nemesis cannot trigger itself for ever at one instant.
+/// The least time between two evaluations that triggers cause, so that a nemesis cannot trigger itself for ever at one instant.
 const TRIGGER_GAP: SimDuration = SimDuration::from_millis(1);
 
 #[derive(Clone, Default)]
@@ -41,20 +39,20 @@ struct Running {
 
 impl Chaos {
     pub(crate) fn start_nemeses(&mut self, cx: &mut Cx<'_, World>) {
-        for token in 0..self.nemeses.running.len() as u64 {
-            cx.after(SimDuration::ZERO, Subsystem::Nemesis.timer(token));
+        for nemesis in 0..self.nemeses.running.len() as u32 {
+            cx.after(SimDuration::ZERO, Event::RunNemesis { nemesis, is_triggered: false });
         }
     }
 
     pub(super) fn wake_nemeses(&mut self, cx: &mut Cx<'_, World>, occurrence: &Occurrence) {
-        for (token, running) in (0..).zip(&mut self.nemeses.running) {
+        for (nemesis, running) in (0..).zip(&mut self.nemeses.running) {
             for (trigger, has_fired) in running.triggers.iter().zip(&mut running.context.fired) {
                 *has_fired |= trigger.is_met_by(occurrence);
             }
             if running.context.fired.contains(&true)
                 && let Some(earliest) = running.triggered_from.take()
             {
-                cx.at(earliest.max(cx.now), Subsystem::Nemesis.timer(token | TRIGGERED));
+                cx.at(earliest.max(cx.now), Event::RunNemesis { nemesis, is_triggered: true });
             }
         }
     }
@@ -70,7 +68,6 @@ impl Chaos {
 
 impl World {
     /// Adds a nemesis that controls these named `faults`, of which the first is its own. Call this before the world starts.
-    #[doc(hidden)]
     pub fn add_nemesis(
         &mut self,
         settings: &dyn nemesis::Settings,
@@ -109,14 +106,12 @@ impl World {
     }
 
     /// The faults whose nemesis has drawn a random number.
-    #[doc(hidden)]
     pub fn randomly_scripted_faults(&self) -> Vec<FaultId> {
         let random = self.chaos.nemeses.running.iter().filter(|running| running.context.draws > 0);
         random.flat_map(|running| running.faults.clone()).collect()
     }
 
     /// The stages in which a nemesis has named the victims of a fault.
-    #[doc(hidden)]
     pub fn stages(&self) -> Vec<(FaultId, nemesis::Stage)> {
         let mut found = Vec::new();
         for running in &self.chaos.nemeses.running {
@@ -128,16 +123,15 @@ impl World {
     }
 
     /// The strengths that a nemesis has given each fault, with their times.
-    #[doc(hidden)]
     pub fn strengths(&self) -> &BTreeMap<FaultId, Vec<(Time, f64)>> {
         &self.chaos.nemeses.strengths
     }
 
-    pub(crate) fn run_nemesis(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let index = (token & !TRIGGERED) as usize;
+    pub(crate) fn run_nemesis(&mut self, cx: &mut Cx<'_, World>, nemesis: u32, is_triggered: bool) {
+        let index = nemesis as usize;
         let running = &mut self.chaos.nemeses.running[index];
-        if token & TRIGGERED == 0 {
-            cx.after(running.period, Subsystem::Nemesis.timer(token));
+        if !is_triggered {
+            cx.after(running.period, Event::RunNemesis { nemesis, is_triggered: false });
             let values =
                 running.metrics.clone().into_iter().map(|metric| self.read_live_metric(cx.now, metric)).collect();
             self.chaos.nemeses.running[index].context.metrics = values;

@@ -4,9 +4,8 @@
 //! objects by name. Subsystems report occurrences through `Chaos::occurred`, which costs only one conditional if there
 //! are no faults.
 
-use gameday_algorithms::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
+use gameday_algorithms::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId, TriggerId};
 use gameday_algorithms::policy::Turn;
-use gameday_algorithms::released::Released;
 use gameday_algorithms::rollout::Phase;
 use gameday_algorithms::script::Parameter;
 use schema_derive::JsonSchema;
@@ -44,6 +43,8 @@ pub enum Occurrence {
     Turned(ServiceId, Turn),
     /// An alert started firing.
     Rang(AlertId),
+    /// The entry of the journal or the value of a metric that a trigger waits for has occurred.
+    Heard(TriggerId),
 }
 
 /// An event that starts or ends a fault or an operator action.
@@ -136,9 +137,25 @@ fn window_default() -> SimDuration {
 }
 
 impl Trigger {
-    /// The name of the alert that stands for this trigger in a [`BuildContext`], if the listener fires it.
-    pub fn alert_name(&self) -> Option<String> {
-        super::Trigger::from_internal(self).is_err().then(|| format!("{self:?}"))
+    /// Whether the trigger waits for an entry of the journal or for a metric, which the listener reads from the facts.
+    /// The subsystems report the others themselves.
+    pub fn needs_listener(&self) -> bool {
+        !matches!(
+            self,
+            Trigger::ReadyAbove(..)
+                | Trigger::ReadyBelow(..)
+                | Trigger::Scaled(_)
+                | Trigger::NodeLost
+                | Trigger::Share(..)
+                | Trigger::Phase(..)
+                | Trigger::Begins(_)
+                | Trigger::Ends(_)
+                | Trigger::Breaks(_)
+                | Trigger::Holds(_)
+                | Trigger::Opens(_)
+                | Trigger::Closes(_)
+                | Trigger::Alert(_)
+        )
     }
 
     /// Replaces the names, which must have been validated, with ids.
@@ -159,9 +176,7 @@ impl Trigger {
             Trigger::Opens(name) => Awaited::This(Occurrence::Turned(names.service(name), Turn::Opens)),
             Trigger::Closes(name) => Awaited::This(Occurrence::Turned(names.service(name), Turn::Closes)),
             Trigger::Alert(name) => Awaited::This(Occurrence::Rang(names.alert(name))),
-            _ => {
-                Awaited::This(Occurrence::Rang(names.alert(&self.alert_name().expect("the listener fires the others"))))
-            }
+            _ => Awaited::This(Occurrence::Heard(names.listened(self))),
         }
     }
 }
@@ -215,11 +230,6 @@ impl World {
     /// Reports that an alert has started firing, which can trigger faults and actions.
     pub fn fire_alert(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
         self.chaos.occurred(cx, Occurrence::Rang(alert));
-    }
-
-    #[doc(hidden)]
-    pub fn ring(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
-        self.fire_alert(cx, alert)
     }
 
     /// Reports that a circuit breaker changed state.

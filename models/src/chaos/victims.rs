@@ -31,12 +31,10 @@ pub struct Victims {
     /// The services of `pods` or, for a network fault, of the pods at its target end.
     pub services: BTreeSet<ServiceId>,
     /// Both ends of the injection at its start, after a call of [`World::record_sides`].
-    #[doc(hidden)]
     pub sides: Option<Box<Sides>>,
 }
 
 /// What an injection selected when it began, in enough detail to repeat it on a real cluster.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Sides {
     /// The pods that were hit, or that ran on a node that was hit, by replica set and serial number.
@@ -67,7 +65,6 @@ impl World {
     }
 
     /// Adds [`Victims::sides`] to the victims of the following injections.
-    #[doc(hidden)]
     pub fn record_sides(&mut self) {
         self.chaos.victims.records_sides = true;
     }
@@ -114,7 +111,7 @@ impl World {
             victims.members = self.members_in(&zones);
         }
         let names_place = sides.iter().any(|target| target.region.is_some() || target.zone.is_some());
-        let names_member = matches!(self.chaos.member_choices.get(&injection.fault()), Some(MemberChoice::Number(_)));
+        let names_member = matches!(self.chaos.faults[injection.fault()].target_member, Some(MemberChoice::Number(_)));
         let names_role = self.chaos.names_role(injection.fault());
         if (names_place || names_member) && !names_role || matches!(hits, Hits::Zones | Hits::Regions) {
             self.note_members_by_place(injection.fault(), &victims.members);

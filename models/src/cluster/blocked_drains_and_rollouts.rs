@@ -34,7 +34,6 @@ pub enum Unready {
 
 /// A failure of a pod that has not become ready since an earlier failure, or since it replaced another pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct FailedStart {
     pub replica_set: ReplicaSetId,
@@ -50,7 +49,6 @@ pub struct FailedStart {
 
 /// A running process that has not become ready, after a restart or in place of another pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct PendingStart {
     pub replica_set: ReplicaSetId,

@@ -13,7 +13,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rate, SettingsError, SimDuration, Time};
 
 use super::Pool;
 
@@ -40,8 +40,6 @@ impl ProviderSettings {
         refuse!(self.burst == 0, "burst", "must be at least 1");
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// The state of the provider's launch rate limiter.

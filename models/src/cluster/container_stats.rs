@@ -54,24 +54,6 @@ impl ContainerStats {
     }
 }
 
-/// One container of one pod, as kube-state-metrics and cAdvisor report it.
-#[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct ContainerStatus<'a> {
-    /// The pod's replica set.
-    pub replica_set: ReplicaSetId,
-    /// The pod's number in its replica set.
-    pub serial: u32,
-    /// The container's name. `None` for the main container.
-    pub name: Option<&'a str>,
-    /// Whether the container is an init container or a native sidecar.
-    pub is_init: bool,
-    /// The container's restart count.
-    pub restarts: u32,
-    /// The container's cumulative CPU statistics. `None` for the main container, and for one that is not running.
-    pub cpu: Option<CpuUsage>,
-}
-
 /// A service and one of its replica sets, which together identify a pod template.
 pub(super) type Template = (ServiceId, ReplicaSetId);
 

@@ -18,7 +18,7 @@ use sim_core::{Seed, SimDuration};
 use super::Cluster;
 use super::command::IssuedId;
 use crate::consensus::{ConsensusGroup, ConsensusGroupSettings};
-use crate::world::{Due, Event, Fact, Subsystem, World};
+use crate::world::{Due, Event, Fact, World};
 
 /// How the control plane applies commands.
 #[derive(Clone, Debug, PartialEq)]
@@ -69,7 +69,7 @@ impl Decisions {
 
     fn schedule_next_step(&mut self, cx: &mut Cx<'_, World>) {
         let event = match self.id {
-            ConsensusGroupId::RegionalControlPlane(region) => Subsystem::ControlPlane.timer(region.0.into()),
+            ConsensusGroupId::RegionalControlPlane(region) => Event::ConveneRegion(region),
             _ => Event::Convene,
         };
         self.group.schedule_next_step(cx, self.id, event);

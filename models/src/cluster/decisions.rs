@@ -76,7 +76,6 @@ impl<T: PartialEq> Changes<T> {
 
 impl World {
     /// Returns the decisions of all controllers so far.
-    #[doc(hidden)]
     pub fn decisions(&self) -> Decisions {
         let elections = self.consensus_groups().map(|(id, group)| (id, group.decisions())).collect();
         Decisions { elections, ..self.cluster.decision_log.clone() }

@@ -31,7 +31,6 @@ impl World {
     }
 
     /// Makes one disruption budget cover the pods of all `services`. Each must have the same budget in its template.
-    #[doc(hidden)]
     pub fn share_budget(&mut self, services: &[ServiceId]) {
         let peers: Arc<[ServiceId]> = services.into();
         self.cluster.budget_peers.extend(services.iter().map(|service| (*service, Arc::clone(&peers))));
@@ -49,13 +48,11 @@ impl World {
     }
 
     /// Returns the failures of each pod that is still trying to start.
-    #[doc(hidden)]
     pub fn failed_starts(&self) -> impl Iterator<Item = super::FailedStart> {
         self.cluster.pods.iter().filter(|pod| pod.is_active()).flat_map(|pod| pod.failed_starts.iter().copied())
     }
 
     /// Returns each running process that has not become ready, after a restart or in place of another pod.
-    #[doc(hidden)]
     pub fn pending_starts(&self) -> impl Iterator<Item = super::PendingStart> {
         let is_up = |pod: &&super::PodRecord| {
             pod.is_active()

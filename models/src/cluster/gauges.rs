@@ -84,7 +84,6 @@ impl World {
     }
 
     /// The replica set and the number of each pod that leads a shard of a database.
-    #[doc(hidden)]
     pub fn leading_pods(&self) -> impl Iterator<Item = (ReplicaSetId, u32)> {
         let leads = |replica: ReplicaId| {
             self.servers[self.servers[replica].service]
@@ -102,7 +101,6 @@ impl World {
     }
 
     /// Returns each pod as [`World::pod_states`] does, with its node too.
-    #[doc(hidden)]
     pub fn placed_pods(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<Place>, PodState)> {
         self.cluster.pods.iter().map(|pod| {
             let replica = pod.replica.map(|replica| &self.servers[replica]);
@@ -122,13 +120,11 @@ impl World {
     }
 
     /// Returns how many times a replica has stopped listening. It costs much less than reading the states of all pods.
-    #[doc(hidden)]
     pub fn replica_stops(&self) -> u64 {
         self.cluster.stops
     }
 
     /// Returns the place of each node of a pool, and its actual state: `up`, `cordoned`, `down` or `removed`.
-    #[doc(hidden)]
     pub fn node_states(&self) -> impl Iterator<Item = (Place, &'static str)> {
         self.cluster.nodes.iter().filter(|node| node.pool.is_some()).map(|node| {
             let state = match node {

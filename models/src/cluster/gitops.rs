@@ -13,10 +13,7 @@ use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::Command;
-use crate::world::{Subsystem, World};
-
-/// The bit of a timer token that distinguishes a Git poll from self-healing. The lower bits are the service's id.
-const POLL: u64 = 1 << 32;
+use crate::world::{Event, World};
 
 /// The GitOps controllers of all services.
 #[derive(Clone, Default)]
@@ -196,7 +193,7 @@ impl World {
     fn commit_to_git(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, commit: Commit) {
         let application = self.application(service);
         if application.commits.is_empty() {
-            cx.at(application.settings.next_poll(cx.now), Subsystem::GitOps.timer(POLL | u64::from(service.0)));
+            cx.at(application.settings.next_poll(cx.now), Event::PollGit(service));
         }
         application.commits.push(commit);
     }
@@ -259,30 +256,33 @@ impl World {
         if let Some(due) = application.backoff.due(cx.now, application.settings.self_heal)
             && !std::mem::replace(&mut application.is_heal_scheduled, true)
         {
-            cx.at(due, Subsystem::GitOps.timer(u64::from(service.0)));
+            cx.at(due, Event::SelfHeal(service));
         }
     }
 
-    /// Handles the timer of a poll or of self-healing.
-    pub(crate) fn reconcile_with_git(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let service = ServiceId(token as u16);
+    /// Reverts the changes that differ from the repository.
+    pub(crate) fn heal_drift(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
         let application = self.application(service);
-        if token & POLL != 0 {
-            application.polled.extend(application.commits.drain(..).map(|commit| (commit, cx.now)));
-        }
         if application.is_suspended {
             return;
         }
-        if token & POLL == 0 {
-            application.is_heal_scheduled = false;
-            // Skip self-healing while commits are being applied, because any drift is reverted after the last commit
-            // anyway.
-            if !application.is_applying && !self.drift(service).is_empty() {
-                self.application(service).backoff.record(cx.now);
-                self.sync_with_git(cx, service);
-            }
+
+        application.is_heal_scheduled = false;
+        // Skip self-healing while commits are being applied, because any drift is reverted after the last commit anyway.
+        if !application.is_applying && !self.drift(service).is_empty() {
+            self.application(service).backoff.record(cx.now);
+            self.sync_with_git(cx, service);
+        }
+    }
+
+    /// Fetches the new commits, and applies them.
+    pub(crate) fn poll_git(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
+        let application = self.application(service);
+        application.polled.extend(application.commits.drain(..).map(|commit| (commit, cx.now)));
+        if application.is_suspended {
             return;
         }
+
         application.backoff = Backoff::default();
         if !application.is_applying {
             self.apply_commits(cx, service);

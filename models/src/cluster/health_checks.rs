@@ -14,7 +14,7 @@ use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration};
 
 use crate::chaos::Side;
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 const OUTSIDE: Place = Place { region: RegionId(u16::MAX), zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) };
 /// How long a Route 53 health checker waits for the response.
@@ -62,7 +62,7 @@ impl World {
             let Some(checks) = service.settings.proxy.and_then(|proxy| proxy.check) else { continue };
             if self.cluster.health_checks.checking.insert(id) {
                 let seed = hash_words(&[self.cluster.message_seed, service.settings.identity, cx.now.as_nanos()]);
-                cx.after(checks.inter.scale(RequestRng::new(seed).unit()), Subsystem::HealthCheck.timer(id.0.into()));
+                cx.after(checks.inter.scale(RequestRng::new(seed).unit()), Event::CheckHealth(id));
             }
         }
     }
@@ -104,7 +104,7 @@ impl World {
 
         let checks = self.servers[id].settings.proxy.and_then(|proxy| proxy.check);
         if let Some(checks) = checks.filter(|_| has_suspects || self.message_delays(cx.now).exist()) {
-            cx.after(checks.inter, Subsystem::HealthCheck.timer(id.0.into()));
+            cx.after(checks.inter, Event::CheckHealth(id));
         } else {
             self.cluster.health_checks.checking.remove(&id);
         }

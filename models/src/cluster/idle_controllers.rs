@@ -50,7 +50,6 @@ impl Idle {
 impl World {
     /// Lets probes and controllers sleep while nothing changes. Sleeping probes emit no facts, and are counted by
     /// [`World::slept_probes`] instead.
-    #[doc(hidden)]
     pub fn allow_sleep(&mut self, is_allowed: bool) {
         self.cluster.idle.is_allowed = is_allowed;
     }

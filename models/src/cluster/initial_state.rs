@@ -65,19 +65,16 @@ pub(super) struct InitialState {
 impl World {
     /// Lists the pods with which the service of the replica set `head` begins. If some belong to another version, its
     /// release is under way. Call this before the world starts.
-    #[doc(hidden)]
     pub fn set_initial_pods(&mut self, head: ReplicaSetId, pods: Vec<InitialPod>) {
         self.cluster.initial.pods.insert(head, pods);
     }
 
     /// Lists the nodes that are cordoned, and those that are down, when the run begins.
-    #[doc(hidden)]
     pub fn set_initial_nodes(&mut self, cordoned: Vec<NodeId>, down: Vec<NodeId>) {
         (self.cluster.initial.cordoned, self.cluster.initial.down) = (cordoned, down);
     }
 
     /// Where the pods ran at the start, and where they run now. Empty unless nodes have names.
-    #[doc(hidden)]
     pub fn placement(&self) -> Placement {
         let mut placement = self.cluster.initial.placement.clone();
         self.cluster.count_pods(&mut placement, 1);

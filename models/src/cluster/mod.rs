@@ -21,7 +21,6 @@ mod container_stats;
 mod containers;
 mod control_plane;
 mod daemon_sets;
-#[doc(hidden)]
 pub mod decisions;
 mod delayed_commands;
 mod drain;
@@ -67,7 +66,7 @@ pub use cloud_provider::ProviderSettings;
 pub(crate) use command::Issued;
 pub use command::{Command, IssuedId};
 use container_stats::ContainerLog;
-pub use container_stats::{ContainerStats, ContainerStatus};
+pub use container_stats::ContainerStats;
 pub(crate) use containers::{Container, MAIN};
 pub use control_plane::ControlPlane;
 use control_plane::Decisions;
@@ -83,10 +82,8 @@ use gameday_algorithms::schedule::{PodKey, Scheduler};
 use gameday_algorithms::support::slots::Slots;
 use gameday_algorithms::support::table::{Table, found_by_id};
 pub use gauges::{ClusterGauge, PodState};
-#[doc(hidden)]
 pub use initial_state::{InitialPod, Placement, PodCondition};
 pub use memory_pressure::{EVICTION_MONITORING_PERIOD, EVICTION_PRESSURE_TRANSITION_PERIOD};
-#[doc(hidden)]
 pub use metric_sources::SignalView;
 pub(crate) use node::Node;
 pub use pod::PodEvent;
@@ -94,7 +91,6 @@ pub(crate) use pod::PodRecord;
 pub use probing::{ProbeCheck, ProbeTemplate};
 pub(crate) use provisioning::NodeScaling;
 pub use provisioning::Provision;
-#[doc(hidden)]
 pub use quotas::QuotaAmounts;
 pub(crate) use release::{Deployment, ReleaseRecord};
 pub use release::{Release, ReleaseStatus, Version, VersionStatus};
@@ -109,7 +105,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{EventHandle, Seed, SimDuration, Time};
 pub use startup_dependencies::Needs;
-#[doc(hidden)]
+pub use system_status::SystemStatus;
 pub use taint_eviction::UNREACHABLE_TAINT;
 pub use version_defects::{Defects, Leak, UnderLoad};
 
@@ -177,7 +173,7 @@ pub(crate) struct Cluster {
     /// Whether the autoscalers of pods make no decisions, because the traffic is paused.
     pub(crate) are_autoscalers_paused: bool,
     /// The clock of scheduled autoscalers, if it is not that of the simulation.
-    pub(crate) calendar: Option<crate::spec::CalendarClock>,
+    pub(crate) calendar: Option<crate::requests::workload::CalendarClock>,
     /// Seeds the network's draws for the messages of nodes and proxies.
     message_seed: u64,
     replica_sets: Table<ReplicaSetId, ReplicaSet>,

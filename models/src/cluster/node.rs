@@ -141,13 +141,11 @@ impl World {
     }
 
     /// The names of the nodes that have one.
-    #[doc(hidden)]
     pub fn node_names(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.cluster.nodes.entries().filter_map(|(id, node)| Some((id, node.name.as_deref()?)))
     }
 
     /// The number of nodes that a rolling replacement has yet to reach or to drain.
-    #[doc(hidden)]
     pub fn nodes_to_replace(&self) -> usize {
         self.cluster.nodes.iter().filter(|node| node.awaits_replacement && !node.removed).count()
     }

@@ -22,14 +22,11 @@ use super::startup_dependencies::DEPENDENCY_POLL_INTERVAL;
 use super::{Cluster, PodEvent};
 use crate::component::ProcessEvent;
 use crate::service::{PodCpu, Replica, ReplicaSettings, Servers};
-use crate::world::{Event, Fact, Subsystem, World};
+use crate::world::{Event, Fact, World};
 
 /// Selects the random substream for the offset of a pod's CFS periods, so that drawing the offset does not affect the
 /// pod's other random values.
 const CFS_PHASE: u64 = 1 << 41;
-
-/// The container lifecycle events, indexed by the number that encodes them in a timer token.
-const STEPS: [PodEvent; 5] = [PodEvent::Start, PodEvent::Listen, PodEvent::Term, PodEvent::Kill, PodEvent::Crash];
 
 impl World {
     /// Gives the main container of a service's pods its name and requests, and adds other containers to the pods.
@@ -49,7 +46,6 @@ impl World {
     }
 
     /// Does the same for one version of a service, whose main container has `cpu_limit`.
-    #[doc(hidden)]
     pub fn set_version_containers(
         &mut self,
         id: ReplicaSetId,
@@ -82,9 +78,15 @@ impl World {
     }
 
     /// Handles a timer that [`Cluster::schedule_container`] has set for a sidecar or init container.
-    pub(crate) fn container_timer(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let pod = self.servers[ReplicaId((token >> 16) as u32)].pod.expect("a pod's timers end with the pod");
-        self.container_event(cx, pod, (token >> 8) as u8, STEPS[usize::from(token as u8)]);
+    pub(crate) fn container_timer(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        replica: ReplicaId,
+        container: u8,
+        event: PodEvent,
+    ) {
+        let pod = self.servers[replica].pod.expect("a pod's timers end with the pod");
+        self.container_event(cx, pod, container, event);
     }
 
     fn container_event(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, event: PodEvent) {
@@ -404,7 +406,7 @@ impl Cluster {
     ) {
         let record = &mut self.pods[pod];
         let event = match record.replica.filter(|_| container != MAIN) {
-            Some(id) => Subsystem::Container.timer(u64::from(id.0) << 16 | u64::from(container) << 8 | step as u64),
+            Some(replica) => Event::Container { replica, container, event: step },
             None => Event::Pod { pod, event: step },
         };
         record.containers[container].schedule(cx, after, step, event);

@@ -33,7 +33,7 @@ use super::containers::{Container, MAIN};
 use super::pod::PodRecord;
 use crate::chaos::{MessageDelays, Side};
 use crate::requests::call::{CallRecord, Origin};
-use crate::world::{Event, Fact, Subsystem, World};
+use crate::world::{Event, Fact, World};
 
 /// Selects the random substream for the offsets of a pod's first probes, so that drawing them does not affect the pod's
 /// other random values.
@@ -176,7 +176,6 @@ impl World {
     }
 
     /// Makes a probe of a service's main containers run inside them, out of the reach of network faults.
-    #[doc(hidden)]
     pub fn set_exec_probe(&mut self, service: ServiceId, kind: ProbeKind) {
         self.cluster.exec_probes.insert((service, kind));
     }
@@ -203,7 +202,7 @@ impl World {
 
         let end = cx.now + delay.min(timeout);
         self.cluster.pods[pod].probes[usize::from(probe)].handshake = Some((end, outcome));
-        cx.at(end, Subsystem::Probe.timer(pod.word()));
+        cx.at(end, Event::FinishHandshake(pod));
     }
 
     /// Ends a probe of a pod whose handshake is over. Each handshake has a timer of its own.

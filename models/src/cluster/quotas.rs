@@ -8,7 +8,7 @@ use sim_core::sim::Cx;
 use sim_core::{EventHandle, SimDuration, Time};
 
 use super::{Cluster, Command};
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 /// The first and the longest delay before a controller tries again. It doubles with each failure.
 const BACKOFF: (SimDuration, SimDuration) = (SimDuration::from_millis(5), SimDuration::from_secs(1_000));
@@ -36,13 +36,11 @@ pub(crate) struct Refused {
 
 impl World {
     /// Adds a quota for `sets`, each with what one of its pods uses. Call this before the world starts.
-    #[doc(hidden)]
     pub fn add_quota(&mut self, hard: QuotaAmounts, sets: Vec<(ReplicaSetId, QuotaAmounts)>) {
         self.cluster.quotas.push(Quota { hard, sets, admitted: Vec::new() });
     }
 
     /// For each quota, the replica sets of which it has admitted a pod. The initial pods do not count.
-    #[doc(hidden)]
     pub fn admitted_by_quota(&self) -> Vec<Vec<ReplicaSetId>> {
         self.cluster.quotas.iter().map(|quota| quota.admitted.clone()).collect()
     }
@@ -99,7 +97,7 @@ impl Cluster {
             refused.pods += 1;
             if refused.timer.is_none() {
                 let delay = BACKOFF.0.scale(f64::from(1_u32 << refused.failures.min(20))).min(BACKOFF.1);
-                refused.timer = Some(cx.after(delay, Subsystem::Quota.timer(id.0.into())));
+                refused.timer = Some(cx.after(delay, Event::EndQuotaBackoff(id)));
                 refused.failures += 1;
             }
         } else if refused.pods == 0 && self.replica_sets[id].creating == 1 {

@@ -12,7 +12,6 @@ use gameday_algorithms::pod::termination::Termination;
 use gameday_algorithms::schedule::{BudgetId, ClassId, Owner, Toleration};
 use gameday_algorithms::self_healing::Incident;
 use gameday_algorithms::stateful::{Stall, StatefulSet};
-use gameday_algorithms::support::slots::SlotId;
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
@@ -169,11 +168,6 @@ impl World {
         self.cluster.stateful.stalls()
     }
 
-    #[doc(hidden)]
-    pub fn holdups(&self) -> &[Stall] {
-        self.stalls()
-    }
-
     /// Queues a sync of the StatefulSet that a replica set belongs to, if any.
     pub(crate) fn queue_sync(&mut self, id: ReplicaSetId) {
         self.agenda.extend(self.cluster.queue_sync(id).map(Due::SyncStatefulSet));
@@ -193,8 +187,7 @@ impl World {
     }
 
     /// Handles the timer of a pod that waits for its volume.
-    pub(crate) fn wake_volume(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let pod = SlotId::from_word(token);
+    pub(crate) fn wake_volume(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         self.cluster.continue_launch(cx, pod);
         self.queue_sync(self.cluster.pods[pod].replica_set);
     }

@@ -69,7 +69,6 @@ impl World {
 
     /// Sets how the first signals of a replica set's autoscaler reach it. Call this after
     /// [`set_autoscaler`](Self::set_autoscaler).
-    #[doc(hidden)]
     pub fn set_signal_views(&mut self, id: ReplicaSetId, views: Vec<SignalView>) {
         let observers = self.cluster.replica_sets[id].scaling.iter_mut().flat_map(|scaling| &mut scaling.observers);
         observers.zip(views).for_each(|(observer, view)| observer.view = view);

@@ -51,7 +51,6 @@ impl Pool {
     }
 
     /// Names the pool's first nodes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_names(self, names: &[String]) -> Pool {
         Pool { names: names.iter().map(|name| name.as_str().into()).collect(), ..self }

@@ -8,11 +8,10 @@
 
 use gameday_algorithms::ids::{PodId, ReplicaId, ReplicaSetId, ServiceId};
 use gameday_algorithms::place::{Place, Reachability};
-use gameday_algorithms::pod::container::ContainerKind;
 use sim_core::{SimDuration, Time};
 
 use super::api_objects::{NodeObject, PodObject, WorkloadObject};
-use super::container_stats::{ContainerStats, ContainerStatus};
+use super::container_stats::ContainerStats;
 use crate::chaos::Side;
 use crate::cpu::CpuUsage;
 use crate::requests::meter::RequestMeter;
@@ -49,23 +48,6 @@ impl World {
                 replica,
                 answers: self.answers_scrape(now, from, pod, replica),
                 worked: u64::try_from(self.servers.cpu_time(now, replica)).unwrap_or(u64::MAX),
-            })
-        })
-    }
-
-    /// Returns the status of each container of each pod that has a node.
-    pub fn container_statuses(&self, now: Time) -> impl Iterator<Item = ContainerStatus<'_>> {
-        self.cluster.pods.iter().filter(|pod| pod.replica.is_some()).flat_map(move |pod| {
-            pod.containers.iter().map(move |container| {
-                let sidecar = container.sidecar.as_deref();
-                ContainerStatus {
-                    replica_set: pod.replica_set,
-                    serial: pod.serial,
-                    name: sidecar.map(|sidecar| sidecar.template().name.as_str()),
-                    is_init: container.kind() != ContainerKind::Sidecar,
-                    restarts: container.restarts(),
-                    cpu: sidecar.filter(|_| container.runs()).map(|sidecar| sidecar.cpu_usage(now, &self.servers)),
-                }
             })
         })
     }

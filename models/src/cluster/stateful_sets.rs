@@ -17,7 +17,7 @@ use sim_core::{SimDuration, Time};
 
 use self::missing_pod_reasons::StallLog;
 use super::{Cluster, PodRecord};
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 /// The state of all StatefulSets.
 #[derive(Clone, Default)]
@@ -84,7 +84,7 @@ impl Cluster {
         let running = self.stateful.running(head);
         running.is_queued = false;
         if let Some(at) = next.filter(|at| running.wakes.replace(*at) != Some(*at)) {
-            cx.at(at, Subsystem::StatefulSet.timer(head.0.into()));
+            cx.at(at, Event::SyncStatefulSet(head));
         }
         let unused = running.claims.iter_mut().filter(|(ordinal, _)| !pods.contains_key(ordinal));
         unused.for_each(|(_, claim)| claim.vacate(cx.now));

@@ -49,26 +49,22 @@ impl Cluster {
 
 impl World {
     /// The requests that wait for a worker, and the messages that wait for a consumer.
-    #[doc(hidden)]
     pub fn waiting_work(&self) -> u64 {
         let requests: u64 = self.servers.services().iter().map(|service| service.levels.waiting.value()).sum();
         requests + self.components.iter().map(|component| component.undelivered()).sum::<u64>()
     }
 
     /// How full the caches of each component are, in entries or bytes.
-    #[doc(hidden)]
     pub fn cached(&self) -> Vec<u64> {
         self.components.iter().map(|component| component.cached()).collect()
     }
 
     /// The hours for which the replicas of all services have run.
-    #[doc(hidden)]
     pub fn replica_hours(&self, now: Time) -> f64 {
         let nanos: u128 = self.servers.services().iter().map(|service| service.levels.running.integral(now)).sum();
         nanos as f64 / 3_600e9
     }
 
-    #[doc(hidden)]
     pub fn status(&self, now: Time) -> SystemStatus {
         let cluster = &self.cluster;
         let pooled = cluster.nodes.iter().filter(|node| node.pool.is_some() && !node.removed);

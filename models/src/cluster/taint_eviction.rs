@@ -11,7 +11,7 @@ use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 use super::Cluster;
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 /// The key of the `NoExecute` taint of a lost node.
 pub const UNREACHABLE_TAINT: &str = "node.kubernetes.io/unreachable";
@@ -28,7 +28,6 @@ pub(crate) struct AddedTaint {
 impl World {
     /// Sets the tolerations that decide how long the pods of a replica set stay on a node with a `NoExecute` taint.
     /// One without a time holds for ever. Call this after [`set_class`](World::set_class), and before the world starts.
-    #[doc(hidden)]
     pub fn set_tolerations(&mut self, id: ReplicaSetId, tolerations: Vec<(Toleration, Option<SimDuration>)>) {
         self.cluster.replica_sets[id].tolerations = tolerations;
     }
@@ -37,7 +36,6 @@ impl World {
     ///
     /// A replacement can return to the node for ever. A pod that is newer than the taint therefore counts only until
     /// the run has shown the loss of a pod of its replica set.
-    #[doc(hidden)]
     pub fn pods_to_evict(&self) -> usize {
         let cluster = &self.cluster;
 
@@ -95,7 +93,7 @@ impl World {
             && timer.is_none_or(|set| set <= now || next < set)
         {
             *timer = Some(next);
-            cx.at(next, Subsystem::TaintEviction.timer(id.0.into()));
+            cx.at(next, Event::EvictIntolerantPods(id));
         }
     }
 

@@ -22,7 +22,6 @@ impl World {
     ///
     /// A terminating pod gets requests as long as its service has no ready pod. Otherwise it counts only if it has no
     /// replacement yet, and no earlier loss in its replica set has shown what follows.
-    #[doc(hidden)]
     pub fn pods_to_stop(&self) -> usize {
         let cluster = &self.cluster;
 

@@ -16,7 +16,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration, forward_check};
+use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration};
 
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
 
@@ -41,8 +41,6 @@ impl Settings for Mesh {
     fn validate(&self) -> Result<(), SettingsError> {
         if self.threads == 0 { Err(SettingsError::at("threads", format_args!("must be at least 1"))) } else { Ok(()) }
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let threads = self.threads.saturating_mul(2);

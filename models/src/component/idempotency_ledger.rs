@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check, metric};
+use sim_core::{SettingsError, SimDuration, Time, metric};
 
 use super::properties::Properties;
 use super::{
@@ -54,8 +54,6 @@ impl Settings for Ledger {
         refuse!(self.keep == SimDuration::ZERO, "keep", "must be greater than 0s");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let once = || CandidateChange::new("once", true, "idempotency keys");

@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{EventHandle, SettingsError, SimDuration, Time};
 
 use super::properties::{HolderLimit, Properties, Relief};
 use super::{
@@ -75,8 +75,6 @@ impl Settings for Lock {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         // Do not suggest more holders for a mutex. That would break mutual exclusion, which the simulation cannot

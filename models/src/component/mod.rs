@@ -38,7 +38,7 @@ mod simulation_interface;
 pub mod stream;
 mod timer;
 
-pub use crate::released::component::Store;
+pub use self::raft_key_value_store::Store;
 pub use cache::Cache;
 use database::failover::clients::Client;
 #[allow(clippy::disallowed_types, reason = "the released path")]
@@ -65,10 +65,15 @@ pub use simulation_interface::Env;
 pub(crate) use simulation_interface::Transits;
 pub use stream::Stream;
 
-use self::properties::Properties;
-use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
+pub use self::hosting::settings::{Acks, PartitionReplication};
 #[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::component::Component;
+pub use self::kinds::Component;
+use self::properties::Properties;
+pub use self::properties::{
+    CachedEntries, ComponentLimit, HolderLimit, HostedData, Inference, KeptConnections, MessageBroker, Primary,
+    Properties as ComponentProperties, Relief,
+};
+use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
 use crate::requests::attribution::ReplicationLag;
 use crate::requests::plan::Position;
 use crate::requests::workload::RequestClient;
@@ -78,20 +83,14 @@ use crate::requests::workload::RequestClient;
 /// Only [`uses`](Self::uses), [`readings`](Self::readings) and [`build`](Self::build) are required.
 pub trait Settings {
     /// Checks the settings. The error text has the form `field: message`.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check())
+        Ok(())
     }
 
     /// Returns the operations that steps can perform on the component. The first is the default.
     fn uses(&self) -> &'static [Use];
 
     /// Whether the operation with this index in [`uses`](Self::uses) leaves the component's data unchanged.
-    #[doc(hidden)]
     fn only_reads(&self, operation: usize) -> bool {
         operation == 0
     }
@@ -125,7 +124,6 @@ pub trait Settings {
     }
 
     /// Returns the endpoint on whose pods the component runs, if any. It must be the last of [`calls`](Self::calls).
-    #[doc(hidden)]
     fn host_endpoint(&self) -> Option<&str> {
         None
     }
@@ -207,7 +205,6 @@ pub trait Settings {
     }
 
     /// Describes the component to validation, analysis and the other commands.
-    #[doc(hidden)]
     fn properties(&self) -> Properties {
         Properties::default()
     }
@@ -334,7 +331,6 @@ pub trait ComponentModel: DynClone {
     }
 
     /// Whether clients try again until their timeout if the server refuses connections, as Kafka's producers do.
-    #[doc(hidden)]
     fn has_patient_clients(&self) -> bool {
         false
     }
@@ -361,11 +357,9 @@ pub trait ComponentModel: DynClone {
     fn answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
 
     /// Like [`answered`](Self::answered), for a call to the [pods that host](Settings::host_endpoint) the component.
-    #[doc(hidden)]
     fn host_answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
 
     /// Called before the run with the number of pods that [host](Settings::host_endpoint) the component.
-    #[doc(hidden)]
     fn spread_over(&mut self, _pods: u32) {}
 
     /// Called on each lifecycle event of a replica's process, for the replicas of all services.
@@ -387,19 +381,16 @@ pub trait ComponentModel: DynClone {
     }
 
     /// Whether `replica` alone takes the writes of this component, or of one of its shards.
-    #[doc(hidden)]
     fn is_primary(&self, _now: Time, _replica: ReplicaId) -> bool {
         false
     }
 
     /// Whether the migration of a version has started and not completed.
-    #[doc(hidden)]
     fn is_migrating(&self, _version: ReplicaSetId) -> bool {
         false
     }
 
     /// Limits how long the migration of a version waits for its lock.
-    #[doc(hidden)]
     fn set_lock_timeout(&mut self, _version: ReplicaSetId, _timeout: SimDuration) {}
 
     /// Called when network partitions, [`Env::is_up`] or [`Env::is_reachable`] may have changed, or when a replica is
@@ -412,35 +403,28 @@ pub trait ComponentModel: DynClone {
     }
 
     /// Like [`answers`](Self::answers), for a client that may keep a connection of its own.
-    #[doc(hidden)]
     fn route(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery, _client: Client) -> (u16, EligibleReplicas) {
         self.answers(env, query)
     }
 
     /// Called when an attempt that was [routed](Self::route) has failed.
-    #[doc(hidden)]
     fn call_failed(&mut self, _now: Time, _query: &RoutingQuery, _client: Client, _outcome: Outcome) {}
 
     /// Called when a replica's CPU has done the work that the component gave it under this `id`.
-    #[doc(hidden)]
     fn finish_cpu_work(&mut self, _env: &mut Env<'_, '_>, _id: u32) {}
 
     /// Called before the run for each operation that a step of the hosting service performs.
-    #[doc(hidden)]
     fn prepare_for(&mut self, _operation: u8) {}
 
     /// Whether `replica` leads a shard that has a follower to which it can hand its leadership.
-    #[doc(hidden)]
     fn can_switch_over(&self, _now: Time, _replica: ReplicaId) -> bool {
         false
     }
 
     /// Called when an operator asks `replica` to hand its leadership to another, if it has any.
-    #[doc(hidden)]
     fn switch_over(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId) {}
 
     /// Whether `replica` is the leader of one of the component's shards, even if it cannot serve at the moment.
-    #[doc(hidden)]
     fn is_leader(&self, _replica: ReplicaId) -> bool {
         false
     }
@@ -479,13 +463,11 @@ pub trait ComponentModel: DynClone {
     }
 
     /// Returns how full the component's caches are, in entries or bytes.
-    #[doc(hidden)]
     fn cached(&self) -> u64 {
         0
     }
 
     /// Returns the part of the [`backlog`](Self::backlog) that no consumer has received.
-    #[doc(hidden)]
     fn undelivered(&self) -> u64 {
         self.backlog()
     }
@@ -593,31 +575,3 @@ pub enum Admission {
     /// Fail with this outcome.
     Fail(Outcome),
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `AccessContext`")]
-pub use self::AccessContext as User;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Admission`")]
-pub use self::Admission as Answer;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BuildContext`")]
-pub use self::BuildContext as Surroundings;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ComponentModel`")]
-pub use self::ComponentModel as Bracket;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DataOwner`")]
-pub use self::DataOwner as Keeper;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `EligibleReplicas`")]
-pub use self::EligibleReplicas as Answers;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ProcessEvent`")]
-pub use self::ProcessEvent as Program;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RoutingQuery`")]
-pub use self::RoutingQuery as Ask;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SideEffect`")]
-pub use self::SideEffect as Deed;

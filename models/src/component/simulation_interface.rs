@@ -64,21 +64,10 @@ impl<'q> Env<'_, 'q> {
         self.cx.emit(Fact::Component { component: self.id, reading, value });
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `emit`")]
-    pub fn tell(&mut self, reading: u8, value: u64) {
-        self.emit(reading, value);
-    }
-
     /// Records `value` for a metric of one shard. `reading` is its index in
     /// [`Settings::readings_of_shards`](super::Settings::readings_of_shards).
     pub fn emit_for_shard(&mut self, shard: u16, reading: u8, value: u64) {
         self.cx.emit(Fact::Shard { component: self.id, shard, reading, value });
-    }
-
-    #[doc(hidden)]
-    pub fn tell_of_shard(&mut self, shard: u16, reading: u8, value: u64) {
-        self.emit_for_shard(shard, reading, value)
     }
 
     /// Reports a side effect of the current request to the effect listener, if there is one.
@@ -608,14 +597,12 @@ impl World {
     }
 
     /// Makes a pool go on using its connections to a former primary. Call this before the simulation starts.
-    #[doc(hidden)]
     pub fn keep_former_primary(&mut self, pool: ComponentId) {
         self.requests.connections.stale_pools.push(pool);
     }
 
     /// Limits how long the migration of `version` waits for its lock in a database. Call this before the simulation
     /// starts.
-    #[doc(hidden)]
     pub fn set_lock_timeout(&mut self, id: ComponentId, version: ReplicaSetId, timeout: SimDuration) {
         self.components[id].set_lock_timeout(version, timeout);
     }

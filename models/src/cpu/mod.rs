@@ -30,7 +30,7 @@ pub(crate) use usage::float;
 use self::cgroup::{CORE, Cgroup, Counters, Quota};
 use self::scheduler::{Scheduler, Slot};
 use self::usage::History;
-use crate::world::{Event, Subsystem, World};
+use crate::world::{Event, World};
 
 /// The kubelet's default `cpuCFSQuotaPeriod`.
 const PERIOD: SimDuration = SimDuration::from_millis(100);
@@ -180,7 +180,7 @@ impl Cpus {
         let slot = scheduler.add(group);
         members.reserve_exact(usize::from(members.is_empty()));
         members.resize(members.len().max(slot as usize + 1), None);
-        let timer = if spec.is_sidecar { Subsystem::SidecarCpu.timer(host.into()) } else { Event::Share(owner.0) };
+        let timer = if spec.is_sidecar { Event::ShareWithSidecar { host } } else { Event::Share(owner.0) };
         events.resize(members.len(), timer);
         events[slot as usize] = timer;
         members[slot as usize] =
@@ -359,12 +359,12 @@ impl Cpus {
         CpuUsage::between(&Counters::default(), &self.hosts[id.host as usize].scheduler.group(id.slot).counters(now))
     }
 
-    /// Returns the sidecar cgroup that a [`Subsystem::SidecarCpu`] timer was set for, and the replica in whose pod the
+    /// Returns the sidecar cgroup that an [`Event::ShareWithSidecar`] was set for, and the replica in whose pod the
     /// sidecar runs.
-    pub(crate) fn due_sidecar(&self, token: u64) -> (CgroupId, ReplicaId) {
-        let Host { members, timer, .. } = &self.hosts[token as usize];
+    pub(crate) fn due_sidecar(&self, host: u32) -> (CgroupId, ReplicaId) {
+        let Host { members, timer, .. } = &self.hosts[host as usize];
         let (_, (_, slot)) = timer.expect("a node's timer is pending until it is handled");
-        (CgroupId { host: token as u32, slot }, member(members, slot).replica)
+        (CgroupId { host, slot }, member(members, slot).replica)
     }
 
     /// Records the extra CPU time that a request needs because its process is warming up.

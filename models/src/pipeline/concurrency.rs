@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 /// The maximum number of pending runs or jobs with `queue: Max`.
 const PENDING_MAX: usize = 100;
@@ -52,8 +52,6 @@ impl Concurrency {
         );
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 
     /// Whether both settings name the same group.
     pub fn is_same(&self, other: &Concurrency) -> bool {

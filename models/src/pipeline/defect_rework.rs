@@ -8,7 +8,7 @@ use sim_core::{Draw, RequestRng, Rng, Sampler, SimDuration};
 
 use super::Change;
 use crate::requests::workload::Shares;
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 /// The minimum time to correct a change, so that repeated corrections cannot loop without advancing simulated time.
 const TAKES_MIN: SimDuration = SimDuration::from_secs(1);
@@ -67,14 +67,8 @@ impl Rework {
     pub(super) fn start(&mut self, cx: &mut Cx<'_, World>, pipeline: PipelineId, release: ReleaseId) {
         for Defect { team, original, .. } in self.unnoticed.extract_if(.., |defect| defect.release == release) {
             let Team { takes, rng, .. } = self.teams[usize::from(team)].as_mut().expect("the team has rework");
-            let token = u64::from(pipeline.0) << 48 | u64::from(team) << 32 | u64::from(original);
-            cx.after(takes.draw(rng).max(TAKES_MIN), Subsystem::Rework.timer(token));
+            cx.after(takes.draw(rng).max(TAKES_MIN), Event::PushCorrection { pipeline, team, original });
         }
-    }
-
-    /// Decodes a rework timer's token into the pipeline, the team and the push being corrected.
-    pub(super) fn decode(token: u64) -> (PipelineId, u16, u32) {
-        (PipelineId((token >> 48) as u16), (token >> 32) as u16, token as u32)
     }
 
     /// Draws the change that a team pushes as its correction, and the random stream for the resulting pipeline run.

@@ -32,7 +32,7 @@ pub(crate) use runtime::Pipelines;
 pub use runtime::{Change, Pipeline, PipelineEvent, Team};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Distribution, Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Distribution, Ratio, SettingsError, SimDuration};
 
 /// A job of a CI/CD pipeline, modelled on GitHub Actions.
 ///
@@ -101,9 +101,4 @@ impl Job {
             .as_ref()
             .map_or(Ok(()), |concurrency| concurrency.validate().map_err(|error| error.under("concurrency")))
     }
-
-    forward_check!(pub fn check(&self));
 }
-
-#[doc(hidden)]
-pub use self::PipelineEvent as News;

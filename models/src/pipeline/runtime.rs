@@ -250,8 +250,7 @@ impl World {
     }
 
     /// Pushes a team's correction of a defective change when its rework timer fires.
-    pub(crate) fn push_correction(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let (id, team, original) = Rework::decode(token);
+    pub(crate) fn push_correction(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, team: u16, original: u32) {
         let pipeline = &mut self.pipelines.all[id];
         let correction = pipeline.rework.correction(team);
         self.pipelines.reworked.push(Reworked { pipeline: id, push: pipeline.pushes, original });

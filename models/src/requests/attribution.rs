@@ -21,7 +21,6 @@ mod resource_holders;
 pub(super) use call_history::Trail;
 use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use gameday_algorithms::support::labelled::labelled;
-#[doc(hidden)]
 pub use observations::Mechanism;
 pub(super) use observations::Observations;
 pub use observations::{DegradedAt, DegradedResponse, Preemption, ReplicationLag};
@@ -115,9 +114,3 @@ labelled! {
         Shadow = "shadow traffic",
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DegradationCause`")]
-pub use self::DegradationCause as Setback;
-#[doc(hidden)]
-pub use self::QueuedReplicas as Lines;

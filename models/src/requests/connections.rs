@@ -109,8 +109,14 @@ impl World {
         }
     }
 
-    pub(crate) fn fire_connection_timer(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        self.connections(cx).fire(token);
+    pub(crate) fn fire_connection_timer(&mut self, cx: &mut Cx<'_, World>, id: ConnectionId) {
+        self.connections(cx).fire(id);
+        self.run_connection_actions(cx);
+    }
+
+    /// Lets the calls that wait for a connection, from `first` on, look for a free one.
+    pub(crate) fn serve_connection_queue(&mut self, cx: &mut Cx<'_, World>, first: CallId) {
+        self.connections(cx).serve_queue(first);
         self.run_connection_actions(cx);
     }
 

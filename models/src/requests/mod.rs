@@ -167,6 +167,3 @@ impl Requests {
         }
     }
 }
-
-#[doc(hidden)]
-pub use self::attribution as setback;

@@ -16,6 +16,8 @@ use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, KeySampler, RequestRng, Rng, SimDuration, Time};
 
+pub use self::funnel::{Funnel, FunnelStep};
+pub use self::pause::CalendarClock;
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::clients::Clients;

@@ -30,7 +30,7 @@ pub(crate) struct PodCpu {
 impl Service {
     /// Returns the number of cores that a replica's requests share, or `None` if each worker has a dedicated core.
     pub(crate) fn shared_cores(&self) -> Option<u32> {
-        match self.discipline {
+        match self.settings.discipline {
             Discipline::Sharing { cores } => Some(cores),
             _ => self.cpu.cores.or(self.cpu.event_loop.then_some(1)),
         }

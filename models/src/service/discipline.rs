@@ -7,7 +7,7 @@ use std::fmt;
 
 use gameday_algorithms::plugin::{self, Custom, Family, Name};
 use gameday_algorithms::queue_order::{Queue, QueueOrder, Settings};
-use gameday_algorithms::spec::ScriptedOrder;
+use gameday_algorithms::script::ScriptedOrder;
 use schemars::JsonSchema;
 use serde::de::value::{EnumAccessDeserializer, StrDeserializer};
 use serde::de::{DeserializeSeed, EnumAccess, VariantAccess, Visitor};

@@ -24,7 +24,6 @@ use gameday_algorithms::ids::{ComponentId, DefectsId, PodId};
 pub use gameday_algorithms::ids::{ReplicaId, ServiceId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::{Place, Reachability, RegionId};
-use gameday_algorithms::released::Released;
 pub(crate) use queue::WaitQueue;
 pub(crate) use replica_storage::Servers;
 use schema_derive::JsonSchema;
@@ -32,10 +31,10 @@ use serde::{Deserialize, Serialize};
 use shed::Shedder;
 pub use shed::Shedding;
 use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time};
 
+pub use self::discipline::Discipline;
 use crate::cpu::{CgroupId, CpuSettings};
-pub use crate::released::service::Discipline;
 use crate::requests::call::Queued;
 
 /// A replica's memory: its idle usage, its usage per request, and its limit.
@@ -62,8 +61,6 @@ impl Memory {
         Ok(())
     }
 
-    forward_check!(pub fn check(&self));
-
     /// The memory in use while the replica holds this number of requests.
     pub(crate) fn used(&self, requests: u64) -> Bytes {
         Bytes::new(self.base.count().saturating_add(self.per_request.count().saturating_mul(requests)))
@@ -81,7 +78,7 @@ impl Memory {
 }
 
 /// The settings shared by all replicas of a service.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct ServiceSettings {
     /// A stable ID, such as a hash of the name, that seeds random streams and hashing balancers.
     pub identity: u64,
@@ -141,8 +138,6 @@ pub struct ReplicaSettings {
 #[derive(Clone)]
 pub(crate) struct Service {
     pub(crate) settings: ServiceSettings,
-    /// The queue discipline, which replaces the one in `settings`.
-    pub(crate) discipline: discipline::Discipline,
     pub(crate) cpu: CpuSettings,
     /// The backend pools, ordered by shard and then by version subset. An undivided service has one.
     pub(crate) upstreams: Vec<Upstream>,
@@ -179,7 +174,6 @@ impl Service {
     pub(crate) fn new(settings: ServiceSettings, pool: Pool) -> Service {
         Service {
             settings,
-            discipline: settings.discipline.to_internal(),
             cpu: CpuSettings::default(),
             upstreams: vec![Upstream::new(pool)],
             data: None,
@@ -369,7 +363,7 @@ impl Replica {
     pub(crate) fn new(service: ServiceId, backend: BackendId, owner: &Service, settings: ReplicaSettings) -> Replica {
         let common = &owner.settings;
         assert!(settings.speed > 0.0, "a replica needs a speed above zero");
-        let wait_queue = WaitQueue::new(&owner.discipline);
+        let wait_queue = WaitQueue::new(&owner.settings.discipline);
         Replica {
             service,
             backend,

@@ -118,7 +118,6 @@ impl Servers {
 
     /// Replaces a service's balancer, with a separate instance for each upstream.
     pub(crate) fn exchange_balancer(&mut self, now: Time, service: ServiceId, balancer: Box<dyn Balance>) {
-        let balancer = gameday_algorithms::balance::cloneable(balancer);
         for upstream in &mut self.services[service].upstreams {
             upstream.pool.set_balancer(now, balancer.clone());
         }

@@ -8,7 +8,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 /// Load shedding: which queued requests a replica rejects instead of serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -49,8 +49,6 @@ impl Shedding {
         }
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// The load-shedding state of one replica's queue.

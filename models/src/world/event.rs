@@ -2,12 +2,13 @@
 
 use std::hash::{Hash, Hasher};
 
+use gameday_algorithms::connection::ConnectionId;
 use gameday_algorithms::ids::{
     CallId, CheckId, ComponentId, DeploymentId, FaultId, InjectionId, JobId, PipelineId, PodId, PoolId, ReleaseId,
-    ReplicaId, ReplicaSetId, TaskId, WorkloadId,
+    ReplicaId, ReplicaSetId, ServiceId, TaskId, WorkloadId,
 };
 use gameday_algorithms::outcome::Outcome;
-use gameday_algorithms::place::NodeId;
+use gameday_algorithms::place::{NodeId, RegionId};
 use sim_core::RequestRng;
 
 use crate::chaos::ResendId;
@@ -93,12 +94,52 @@ pub enum Event {
     Halt(CheckId),
     /// A steady-state check is evaluated.
     Judge(CheckId),
+    /// A request on its way to a remote component arrives, is retransmitted or fails.
+    Transit(TaskId),
+    /// The controller of a StatefulSet syncs it again.
+    SyncStatefulSet(ReplicaSetId),
+    /// A pod's wait for its volume ends.
+    AttachVolume(PodId),
+    /// A connection's timer fires.
+    Connection(ConnectionId),
+    /// The calls that wait for a connection, of which this is the first, look for a free one again.
+    ServeConnectionQueue(CallId),
+    /// The next step in the life of a sidecar or an init container.
+    Container { replica: ReplicaId, container: u8, event: PodEvent },
+    /// The CPU timer of the scheduler with this index fires for a sidecar.
+    ShareWithSidecar { host: u32 },
+    /// A team pushes the correction of its push with the number `original`.
+    PushCorrection { pipeline: PipelineId, team: u16, original: u32 },
+    /// A service's GitOps controller polls the repository.
+    PollGit(ServiceId),
+    /// A service's GitOps controller reverts any drift.
+    SelfHeal(ServiceId),
+    /// The consensus group of a region's own control plane advances.
+    ConveneRegion(RegionId),
+    /// A replica set that a quota has refused tries to create its pods again.
+    EndQuotaBackoff(ReplicaSetId),
+    /// The pods whose toleration of a node's taint has run out are evicted.
+    EvictIntolerantPods(NodeId),
+    /// The handshake of a pod's probe ends.
+    FinishHandshake(PodId),
+    /// A proxy checks the health of a service's replicas.
+    CheckHealth(ServiceId),
+    /// The metric of the trigger's limit with this index is measured.
+    CheckLimit { limit: u32 },
+    /// The nemesis with this index is evaluated, because a trigger has fired or its period has passed.
+    RunNemesis { nemesis: u32, is_triggered: bool },
+    /// A user's think time ends, and the next step of the journey begins.
+    TakeStep { workload: WorkloadId, user: u32 },
+    /// A user on a journey runs out of patience.
+    EndPatience { workload: WorkloadId, user: u32 },
     /// A component's timer fires, with the token that the component chose.
     Component(ComponentId, u64),
 }
 
 /// Hashes only two words per event, for speed. Each word costs a multiplication that must wait for the result of the
 /// previous one.
+///
+/// The words are part of every digest, so those of a variant never change. A new variant takes an unused `kind`.
 impl Hash for Event {
     #[inline(always)]
     fn hash<H: Hasher>(&self, digest: &mut H) {
@@ -142,6 +183,31 @@ impl Hash for Event {
             Event::AskApi { command, refusals } => (27, u64::from(refusals), command.word()),
             Event::HandIn(command) => (28, 0, command.word()),
             Event::Component(component, number) => (24, u64::from(component.0), number),
+            Event::Transit(task) => (24, 0xffff, task.word()),
+            Event::SyncStatefulSet(set) => (24, 0xfffe, u64::from(set.0)),
+            Event::AttachVolume(pod) => (24, 0xfffd, pod.word()),
+            Event::Connection(connection) => (24, 0xfffc, connection.word()),
+            Event::ServeConnectionQueue(call) => (24, 0xfffc, 1 << 63 | call.word()),
+            Event::Container { replica, container, event } => {
+                (24, 0xfffb, u64::from(replica.0) << 16 | u64::from(container) << 8 | event as u64)
+            }
+            Event::ShareWithSidecar { host } => (24, 0xfffa, u64::from(host)),
+            Event::PushCorrection { pipeline, team, original } => {
+                (24, 0xfff9, u64::from(pipeline.0) << 48 | u64::from(team) << 32 | u64::from(original))
+            }
+            Event::PollGit(service) => (24, 0xfff8, 1 << 32 | u64::from(service.0)),
+            Event::SelfHeal(service) => (24, 0xfff8, u64::from(service.0)),
+            Event::ConveneRegion(region) => (24, 0xfff7, u64::from(region.0)),
+            Event::EndQuotaBackoff(set) => (24, 0xfff6, u64::from(set.0)),
+            Event::EvictIntolerantPods(node) => (24, 0xfff5, u64::from(node.0)),
+            Event::FinishHandshake(pod) => (24, 0xfff4, pod.word()),
+            Event::CheckHealth(service) => (24, 0xfff3, u64::from(service.0)),
+            Event::CheckLimit { limit } => (24, 0xfff2, u64::from(limit)),
+            Event::RunNemesis { nemesis, is_triggered } => {
+                (24, 0xfff1, u64::from(is_triggered) << 32 | u64::from(nemesis))
+            }
+            Event::TakeStep { workload, user } => (24, 0xfff0, u64::from(workload.0) << 32 | u64::from(user)),
+            Event::EndPatience { workload, user } => (24, 0xffef, u64::from(workload.0) << 32 | u64::from(user)),
         };
         digest.write_u64(kind << 56 | qualifier);
         digest.write_u64(payload);

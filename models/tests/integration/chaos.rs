@@ -277,7 +277,7 @@ fn long_request_world(discipline: Discipline, pods: u32) -> World {
 fn paused_process_resumes_its_requests() {
     for discipline in [Discipline::Fifo, Discipline::Sharing { cores: 100 }] {
         let pause = || on_all(Disruption::Pause(Default::default()), 10, 5);
-        let (_, log) = run(long_request_world(discipline, 1), vec![pause()], 30);
+        let (_, log) = run(long_request_world(discipline.clone(), 1), vec![pause()], 30);
         assert!(log.between(11, 15).0.is_empty());
         // Expect about 53 late requests: the three in flight when the 5 s pause began, and the 50 that queued during
         // it.
@@ -289,13 +289,13 @@ fn paused_process_resumes_its_requests() {
         assert_near(log.share(Outcome::Ok, 0, 30), 1.0);
         // With overlapping pauses, the process resumes when both have ended.
         let later = on_all(Disruption::Pause(Default::default()), 12, 8);
-        let (_, log) = run(long_request_world(discipline, 1), vec![pause(), later], 40);
+        let (_, log) = run(long_request_world(discipline.clone(), 1), vec![pause(), later], 40);
         assert!(log.between(11, 20).0.is_empty(), "{discipline:?}");
         assert_near(log.share(Outcome::Ok, 0, 40), 1.0);
         assert_near(mean(&log, 35, 40), 300.0);
         // With consecutive pauses, requests suspended by the first stay suspended during the second.
         let again = on_all(Disruption::Pause(Default::default()), 15, 2);
-        let (_, log) = run(long_request_world(discipline, 1), vec![pause(), again], 40);
+        let (_, log) = run(long_request_world(discipline.clone(), 1), vec![pause(), again], 40);
         assert_near(log.share(Outcome::Ok, 0, 40), 1.0);
         assert_near(mean(&log, 35, 40), 300.0);
     }
@@ -306,14 +306,14 @@ fn killed_process_is_no_longer_paused_after_restart() {
     for discipline in [Discipline::Fifo, Discipline::Sharing { cores: 100 }] {
         let pause = on_one(Disruption::Pause(Default::default()), 10, 50);
         let kill = on_one(Disruption::Crash(Default::default()), 15, 0);
-        let (_, log) = run(long_request_world(discipline, 1), vec![pause, Fault { lasts: None, ..kill }], 40);
+        let (_, log) = run(long_request_world(discipline.clone(), 1), vec![pause, Fault { lasts: None, ..kill }], 40);
         assert!(log.between(11, 15).0.is_empty());
         assert!(log.share(Outcome::Reset, 15, 16) > 0.7);
         assert_near(log.share(Outcome::Ok, 20, 40), 1.0);
         // A paused pod does not react to SIGTERM when deleted. SIGKILL ends it after the 30 s grace period.
         let pause = on_one(Disruption::Pause(Default::default()), 10, 100);
         let delete = Fault { lasts: None, ..on_one(Disruption::DeletePods(Default::default()), 15, 0) };
-        let (_, log) = run(long_request_world(discipline, 1), vec![pause, delete], 60);
+        let (_, log) = run(long_request_world(discipline.clone(), 1), vec![pause, delete], 60);
         let reset: Vec<f64> = log
             .responses
             .iter()
@@ -563,7 +563,7 @@ fn faults_are_injected_at_their_scheduled_times() {
 #[test]
 fn faults_are_triggered_by_other_faults_and_cluster_state() {
     let slow = Disruption::Slow(Slow(2.0));
-    let on = |fact, times| Schedule::On(On { fact, after: SECOND * 2, times });
+    let on = |fact, times| Schedule::On(On { fact, after: SECOND * 2, times, chance: None });
     let fault = |schedule: &Schedule| Fault {
         lasts: Some(SECOND * 4),
         ..Fault::new("test", &*slow, schedule, &names(), Seed::new(1))

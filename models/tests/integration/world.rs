@@ -57,7 +57,7 @@ fn pool() -> Pool {
 fn world(plan: Plan, services: &[(ServiceSettings, ReplicaSettings)]) -> World {
     let mut world = World::new(Network::instant(), plan, SimDuration::from_secs(1_000));
     for (index, (settings, replica)) in services.iter().enumerate() {
-        let service = world.add_service(*settings, pool());
+        let service = world.add_service(settings.clone(), pool());
         world.add_replica(service, 1, index as u64, *replica);
     }
     world

@@ -59,7 +59,6 @@ fn replications(results: &StudyResults) -> String {
 ///
 /// A parameter that is a quantity is a number in its base unit. A cell is empty if its value was not measured, which
 /// includes a latency that stands in for failed requests. `verdicts` has one entry per configuration.
-#[doc(hidden)]
 pub fn configurations(results: &StudyResults, verdicts: &[Option<Verdict>]) -> String {
     let factors = results.factors.iter().map(|factor| factor.name.clone());
     let label = results.factors.is_empty().then(|| "label".to_owned());

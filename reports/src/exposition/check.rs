@@ -279,9 +279,6 @@ fn float(text: &str) -> Option<f64> {
     text.parse().ok().filter(|_| !signed_nan)
 }
 
-#[doc(hidden)]
-pub use self::ParseError as Refused;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,6 @@ use crate::availability::{Availability, Cause, FaultRate, downtime, frequency, s
 use crate::{format, plot};
 
 /// Renders an estimate as HTML. `command` is the shell command that reproduces it. All text is escaped.
-#[doc(hidden)]
 pub fn availability(result: &Availability, command: &str) -> String {
     let answer = result.answer();
     let subjects = result.subjects();

@@ -17,7 +17,6 @@ pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve
 }
 
 /// Renders the capacity report like [`capacity`], with a whole answer.
-#[doc(hidden)]
 pub fn capacity_with(name: &str, answer: &Answer, details: &[String], curve: &Curve, command: &str) -> String {
     let mut page = Page::new("capacity", name, answer);
     page.lead = capacity_for_page(curve);

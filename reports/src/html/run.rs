@@ -23,7 +23,6 @@ pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolve
 }
 
 /// Renders a run's report like [`report_with`]. `scenario` is the file and the options in the command of the next step.
-#[doc(hidden)]
 pub fn run(
     results: &Results,
     charts: &RunCharts,

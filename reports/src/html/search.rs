@@ -11,7 +11,6 @@ use crate::plot::verdict_grid::{GridCell, GridChart};
 use crate::plot::{Caption, Chart, PageCharts, RunCharts, on_page};
 
 /// What a search reports besides its answer.
-#[doc(hidden)]
 pub struct SearchPage<'a> {
     pub scenario: &'a str,
     /// The run of the finding, if there is one.
@@ -29,7 +28,6 @@ pub struct SearchPage<'a> {
 }
 
 /// Renders the report of a search.
-#[doc(hidden)]
 pub fn search(answer: &Answer, search: &SearchPage<'_>) -> String {
     let mut page = Page::new("search", search.scenario, answer);
     if let Some(results) = search.run {

@@ -49,7 +49,6 @@ pub fn study_with_findings(
 }
 
 /// Renders the report of the study that `subcommand` ran.
-#[doc(hidden)]
 pub fn study_with_answer(
     (results, ranking): (&StudyResults, &Ranking),
     variants: Option<&Series>,

@@ -11,7 +11,6 @@ use crate::verification::{ComparedTest, HEADINGS};
 
 /// Renders the comparison of the scenario `name` with load tests. The test with the index `deciding` has its chart
 /// beside the answer, and `command` reproduces the comparison.
-#[doc(hidden)]
 pub fn verification(name: &str, answer: &Answer, (tests, deciding): (&[ComparedTest], usize), command: &str) -> String {
     let mut page = Page::new("verify", name, answer);
     let anchor = format!("test-{}", deciding + 1);

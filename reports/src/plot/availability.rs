@@ -6,7 +6,6 @@ use crate::availability::{Availability, Subject, downtime};
 use crate::format;
 
 /// The chart of each workload and Raft group that has any downtime.
-#[doc(hidden)]
 pub fn cause_plots(result: &Availability) -> Vec<Plot> {
     let charts = Vec::from_iter(result.subjects().into_iter().filter_map(|subject| chart(result, subject)));
     on_page(&charts).into_iter().map(|plot| plot.wide).collect()

@@ -41,7 +41,6 @@ mod verification;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use availability::cause_plots;
 pub(crate) use chart::{Caption, Chart};
 pub use png::png;
@@ -139,7 +138,6 @@ pub fn study_plots(results: &StudyResults, variants: Option<&Series>) -> Vec<Plo
 }
 
 /// Draws the charts that open a study: how its strategies behave, cost against reliability, and the verdicts.
-#[doc(hidden)]
 pub fn opening_plots(ranking: &Ranking) -> Vec<Plot> {
     drawn(&study::opening(ranking), &WIDE)
 }

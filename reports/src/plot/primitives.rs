@@ -16,8 +16,7 @@ use crate::format;
 /// The height of an error bar's end caps, in pixels.
 const CAP: f64 = 8.0;
 /// The attributes of the root element that all shapes and text inherit.
-pub(super) const ROOT_STYLE: &str =
-    r#"stroke-linejoin="round" stroke-linecap="round" font-variant-numeric="tabular-nums""#;
+const ROOT_STYLE: &str = r#"stroke-linejoin="round" stroke-linecap="round" font-variant-numeric="tabular-nums""#;
 
 /// A box in pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]

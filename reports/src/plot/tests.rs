@@ -1,13 +1,30 @@
 //! Tests that charts are deterministic and well-formed, and that no text is clipped or overlaps.
 
 use plotters::style::RGBColor;
-use resvg::usvg::{Group, Node};
+use resvg::tiny_skia::{Pixmap, Transform};
+use resvg::usvg::{Group, Node, Options, Tree};
 use sim_core::results::Verdict;
 use sim_core::results::{self, Column, Results, Series, Table};
 use sim_core::study::StudyResults;
 
 use super::*;
 use crate::{run_fixtures, study_fixtures};
+
+/// Parses an SVG with resvg, laying out its text in the embedded font.
+fn tree(svg: &str) -> Tree {
+    let mut options = Options::default();
+    options.fontdb_mut().load_font_data(style::REGULAR.to_vec());
+    options.fontdb_mut().load_font_data(style::SEMI_BOLD.to_vec());
+    Tree::from_str(svg, &options).unwrap()
+}
+
+fn rendered(svg: &str) -> Pixmap {
+    let tree = tree(svg);
+    let [width, height] = [tree.size().width(), tree.size().height()].map(|side| (side * png::ZOOM).round() as u32);
+    let mut pixmap = Pixmap::new(width, height).unwrap();
+    resvg::render(&tree, Transform::from_scale(png::ZOOM, png::ZOOM), &mut pixmap.as_mut());
+    pixmap
+}
 
 /// Collects each text with its bounding box in display pixels, as rendered in the embedded font.
 fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
@@ -80,8 +97,8 @@ fn svg_and_png_output_is_deterministic() {
 
 /// The fraction of the pixels of a chart that clearly differ from those that resvg renders.
 fn difference_from_resvg(plot: &Plot) -> f64 {
-    let own = resvg::tiny_skia::Pixmap::decode_png(&png::painted(&plot.svg).expect(&plot.name)).unwrap();
-    let reference = png::rendered(&plot.svg);
+    let own = Pixmap::decode_png(&png(plot)).unwrap();
+    let reference = rendered(&plot.svg);
     assert_eq!((own.width(), own.height()), (reference.width(), reference.height()));
     let pixels = own.data().chunks(4).zip(reference.data().chunks(4));
     let different = pixels.filter(|(a, b)| a != b && a.iter().zip(*b).any(|(a, b)| a.abs_diff(*b) > 96));
@@ -91,19 +108,12 @@ fn difference_from_resvg(plot: &Plot) -> f64 {
 #[test]
 fn every_chart_is_painted_and_looks_as_resvg_renders_it() {
     let charts = plots(&faulty(crowded()));
-    assert!(charts.iter().all(|plot| png::painted(&plot.svg).is_some()));
+    assert!(charts.iter().all(|plot| png(plot).starts_with(b"\x89PNG")));
     let with = |element: &str| charts.iter().filter(|plot| plot.svg.contains(element)).take(1).collect::<Vec<_>>();
     for plot in [with("<polygon"), with("<circle"), with("opacity=")].concat() {
         let different = difference_from_resvg(plot);
         assert!(different < 3e-4, "{different} of {}", plot.name);
     }
-}
-
-#[test]
-fn other_svg_is_rendered_too() {
-    let mut plot = plots(&run_fixtures::quiet()).remove(0);
-    plot.svg = plot.svg.replace("</svg>", "<path d=\"M0 0H80V80H0Z\" fill=\"#FF0000\"/></svg>");
-    assert_eq!(resvg::tiny_skia::Pixmap::decode_png(&png(&plot)).unwrap().data()[..4], [255, 0, 0, 255]);
 }
 
 #[test]
@@ -258,7 +268,7 @@ fn study_charts_depend_on_the_sweep_design() {
 /// Asserts that all text is inside the chart and that no two texts overlap.
 pub(super) fn assert_legible(plot: &Plot) {
     roxmltree::Document::parse(&plot.svg).expect("well-formed");
-    let tree = png::tree(&plot.svg);
+    let tree = tree(&plot.svg);
     let mut found = Vec::new();
     texts(tree.root(), &mut found);
     assert!(found.len() > 3, "{}", plot.name);
@@ -296,7 +306,7 @@ fn fault_marker_lines_do_not_cross_panel_titles() {
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "cluster").expect("a chart of panels");
     let mut found = Vec::new();
-    texts(png::tree(&plot.svg).root(), &mut found);
+    texts(tree(&plot.svg).root(), &mut found);
     let edges = fault_edges(&plot.svg);
     assert!(edges.len() >= 6, "an edge a panel: {edges:?}");
     for (text, area) in found.iter().filter(|(text, _)| text.contains('(') || text == "pods") {
@@ -377,7 +387,7 @@ fn charts_render_with_gaps_extreme_values_and_isolated_points() {
     for results in [results, lone] {
         let plots = plots(&results);
         assert!(plots.iter().any(|plot| plot.name == "latency"));
-        plots.iter().for_each(|plot| drop(png::tree(&plot.svg)));
+        plots.iter().for_each(|plot| drop(tree(&plot.svg)));
     }
 }
 

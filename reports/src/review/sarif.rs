@@ -12,7 +12,6 @@ type Locate<'a> = dyn Fn(&str, Option<(&str, Option<u64>)>) -> (String, Option<u
 
 impl Report {
     /// The report as a SARIF log, in which each result has the location that `locate` gives.
-    #[doc(hidden)]
     pub fn sarif(&self, locate: &Locate<'_>) -> String {
         let mut results = Vec::new();
         let mut notifications = Vec::new();

@@ -11,7 +11,6 @@ const CAUSES_MAX: usize = 5;
 const MAJOR: std::ops::Range<f64> = 0.1..0.995;
 
 /// Formats an estimate for a terminal of `width` columns.
-#[doc(hidden)]
 pub fn availability(result: &Availability, width: usize, color: bool) -> String {
     let pen = Pen { color };
     let width = width.max(WIDTH_MIN);
@@ -55,7 +54,6 @@ pub fn availability(result: &Availability, width: usize, color: bool) -> String 
 }
 
 /// Formats the changes that would raise the availability, for a terminal of `width` columns.
-#[doc(hidden)]
 pub fn next_nine(result: &NextNine, width: usize, color: bool) -> String {
     let pen = Pen { color };
     let width = width.max(WIDTH_MIN);

@@ -36,7 +36,6 @@ pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint]
 }
 
 /// The headline and the ranked table of a study. With `has_details`, its differences and its Pareto frontier follow.
-#[doc(hidden)]
 pub fn ranked_study(ranking: &Ranking, has_details: bool, width: usize, color: bool) -> String {
     let results = &ranking.results;
     let width = width.max(WIDTH_MIN);

@@ -17,8 +17,8 @@ pub use sampler::{Sampler, beta};
 use schema_derive::JsonSchema;
 use serde::Serialize;
 
+use crate::SettingsError;
 use crate::time::SimDuration;
-use crate::{SettingsError, forward_check};
 
 /// Probability distribution of a duration.
 ///
@@ -161,10 +161,7 @@ impl Distribution {
         }
     }
 
-    forward_check!(pub fn check(&self));
-
     /// Multiplies the values of a distribution by `factor`. Returns false if that is not possible.
-    #[doc(hidden)]
     pub fn scale(&mut self, factor: f64) -> bool {
         let times = match self {
             Distribution::Constant(mean)

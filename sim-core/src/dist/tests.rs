@@ -45,7 +45,7 @@ fn distributions_round_trip_through_ron() {
     for text in EXAMPLES {
         let distribution = read(text).unwrap();
         assert_eq!(options.to_string(&distribution).unwrap(), *text);
-        assert_eq!(distribution.check(), Ok(()), "{text}");
+        assert_eq!(distribution.validate(), Ok(()), "{text}");
         assert!(text.starts_with(distribution.name()), "{text}");
     }
 }
@@ -171,7 +171,7 @@ fn invalid_distributions_are_rejected_with_a_reason() {
         (r#"Mixture([(-1,Constant("1s"))])"#, "Mixture: a weight must be finite and at least 0, found -1"),
         (r#"Mixture([(1,Gamma(mean:"1s",cv:-1))])"#, "Mixture: Gamma: `cv` must be between"),
     ] {
-        let error = read(text).unwrap().check().unwrap_err();
+        let error = read(text).unwrap().validate().unwrap_err().to_string();
         assert!(error.starts_with(expected), "{text}: {error}");
     }
     for text in [

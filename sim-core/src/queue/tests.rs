@@ -1,6 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::SimDuration;
 
 /// A reference implementation of the queue: a list that is searched for the lowest time and sequence number.
 #[derive(Default)]
@@ -147,15 +148,4 @@ fn the_queue_halts_when_too_many_events_are_pending() {
     assert!(!queue.is_halted());
     queue.push(Time::ZERO, ());
     assert!(queue.is_halted());
-}
-
-#[test]
-#[expect(deprecated, reason = "programs written for earlier releases use lanes")]
-fn push_lane_schedules_an_event_after_the_lanes_fixed_delay() {
-    let mut queue = Queue::default();
-    let second = queue.lane(SimDuration::from_secs(1));
-    assert_ne!(queue.lane(SimDuration::from_secs(2)), second);
-    assert_eq!(queue.lane(SimDuration::from_millis(1000)), second);
-    queue.push_lane(second, Time::from_nanos(5), ());
-    assert_eq!(queue.pop_until(Time::MAX), Some((Time::from_nanos(1_000_000_005), ())));
 }

@@ -23,7 +23,6 @@ mod warm_up_detection;
 mod welford;
 
 pub use confidence_interval::Interval;
-#[doc(hidden)]
 pub use histogram::SparseHistogram;
 pub use histogram::{Bucket, Histogram};
 pub use holm_correction::holm;
@@ -33,6 +32,3 @@ pub use summary::{interpolated_quantile, mean, median_high, median_low, observed
 pub use time_weighted::TimeWeighted;
 pub use warm_up_detection::mser;
 pub use welford::Welford;
-
-#[doc(hidden)]
-pub use self::ensemble as answers;

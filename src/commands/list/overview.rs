@@ -108,7 +108,7 @@ mod tests {
     fn every_built_in_scenario_has_one_topic_and_a_description() {
         let mut listed = Vec::from_iter(super::TOPICS.iter().flat_map(|(_, names)| names.split(' ')));
         listed.sort_unstable();
-        let mut library = scenarios::whole_library();
+        let mut library = scenarios::built_in_library();
         library.sort();
         assert_eq!(listed, Vec::from_iter(library.iter().map(|(name, _)| name)));
         assert_eq!(library.iter().find(|(_, about)| about.is_empty()), None);

@@ -40,12 +40,6 @@ fn arguments(subcommand: &Command) -> impl Iterator<Item = &Arg> {
     subcommand.get_arguments().filter(|arg| !arg.is_global_set()).filter(is_offered)
 }
 
-/// The names by which a call can give `arg`: its id, and the names that it had in earlier releases.
-fn names(arg: &Arg) -> Vec<String> {
-    let aliases = arg.get_all_aliases().unwrap_or_default().into_iter().map(|alias| alias.replace('-', "_"));
-    std::iter::once(arg.get_id().to_string()).chain(aliases).collect()
-}
-
 fn is_path(arg: &Arg) -> bool {
     arg.get_value_names().unwrap_or_default().iter().any(|name| PATHS.contains(&name.as_str()))
 }
@@ -119,14 +113,13 @@ impl Call {
             .with_context(|| format!("unknown tool `{name}`"))?;
         let mut options = vec![OsString::from(name)];
         let mut operands = Vec::new();
-        if let Some(unknown) = given.keys().find(|key| !arguments(subcommand).any(|arg| names(arg).contains(key))) {
+        if let Some(unknown) = given.keys().find(|key| !arguments(subcommand).any(|arg| arg.get_id() == key.as_str())) {
             let known = arguments(subcommand).map(|arg| arg.get_id().as_str()).collect::<Vec<_>>().join(", ");
             bail!("unknown argument `{unknown}` for {name}; expected one of: {known}");
         }
         for arg in arguments(subcommand) {
             let id = arg.get_id().as_str();
-            let under_any_name = Value::from_iter(names(arg).iter().filter_map(|name| given.get(name)).cloned());
-            for value in values(&under_any_name).with_context(|| id.to_owned())? {
+            for value in values(given.get(id).unwrap_or(&Value::Null)).with_context(|| id.to_owned())? {
                 if is_path(arg) {
                     within(Path::new(&value), folder).with_context(|| id.to_owned())?;
                 }

@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use reports::finding::{period, quantity, timeline, why};
 use reports::terminal::wrapped;
-use search::internal::SearchedScenario;
-use search::{CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope};
+use search::{
+    CounterexampleTrace, Finding, Goal, Incident, Measured, Missed, Outcome, ScheduledFault, Scope, SearchedScenario,
+};
 use serde_json::{Value, json};
 use sim_core::results::{Results, Verdict};
 use sim_core::{SimDuration, Time};
@@ -74,7 +75,7 @@ impl FindingAnalysis {
         if let Some(index) = finding.incident_in(subject, &run.results.troubles) {
             move_to_front(&mut run.results, index);
         }
-        let trace = search::internal::trace_counterexample(subject, finding, stop).unwrap_or_default();
+        let trace = search::trace_counterexample(subject, finding, stop).unwrap_or_default();
         Some(FindingAnalysis {
             why: why(&run.results),
             timeline: timeline(&run.results),

@@ -11,8 +11,7 @@ use gameday_spec::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_scenario};
 use gameday_syntax::tree::Item;
 use import::paths::real;
-use models::spec::Arrivals;
-use models::traffic::Profile;
+use models::traffic::{Arrivals, Profile};
 use rayon::prelude::*;
 
 use super::omissions;

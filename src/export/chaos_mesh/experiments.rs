@@ -2,8 +2,7 @@
 
 use gameday_spec::schema::{self, Service, Target, walk};
 use import::chaos_mesh::{Action, Correspondence};
-use models::chaos::Hits;
-use models::spec::Disruption;
+use models::chaos::{Disruption, Hits};
 use serde_json::{Value, json};
 use sim_core::{Ratio, SimDuration};
 

@@ -7,7 +7,7 @@
 use gameday_spec::layout::Caller;
 use gameday_spec::schema::Target;
 use import::chaos_mesh::Action;
-use models::spec::Disruption;
+use models::chaos::Disruption;
 use serde_json::{Value, json};
 use sim_core::{Distribution, Ratio, SimDuration};
 

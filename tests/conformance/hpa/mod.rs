@@ -11,10 +11,10 @@ pub(crate) use calculation::replica_calc;
 pub(crate) use controller::controller;
 pub(crate) use limits::{behavior, stabilization};
 use models::pod::Phase;
+use models::scale::Hpa;
 use models::scale::hpa::behavior::{Behavior, Policy, ScalingRules, Select};
 use models::scale::hpa::changes::{Change, Changes};
 use models::scale::hpa::history::{Recommendation, Recommendations};
-use models::spec::Hpa;
 use serde::Deserialize;
 use sim_core::{Ratio, SimDuration, Time};
 

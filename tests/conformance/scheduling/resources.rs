@@ -85,7 +85,7 @@ pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(
         ),
     };
     let fit = NodeResourcesFit { strategy, resources: case.resources.clone() };
-    fit.check()?;
+    fit.validate()?;
     scores(&case, fit, expected)
 }
 
@@ -112,5 +112,5 @@ fn scores(case: &Allocation, mut plugin: impl Score, expected: &Value) -> Result
 pub(super) fn config(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Allocation = json_cases::parameters(input)?;
     let fit = NodeResourcesFit { resources: case.resources, ..NodeResourcesFit::default() };
-    json_cases::expect(expected, "valid", fit.check().is_ok())
+    json_cases::expect(expected, "valid", fit.validate().is_ok())
 }

@@ -1,11 +1,11 @@
 //! Defaults of the Horizontal Pod Autoscaler.
 
+use models::scale::Hpa;
 use models::scale::hpa::CPU_UTILIZATION;
 use models::scale::hpa::behavior::{
     Behavior, Directions, POLICY_PERIOD_MAX, POLICY_PERIOD_MIN, Policy, STABILIZATION_WINDOW_MAX,
 };
 use models::scale::hpa::rates::{LEGACY_SCALE_UP_FACTOR, LEGACY_SCALE_UP_MINIMUM};
-use models::spec::Hpa;
 
 use super::{Constant, number, span};
 

@@ -213,8 +213,11 @@ fn every_built_in_scenario_has_the_digest_of_the_binary() {
     let links = browser.eval(
         "[...new Set([...document.querySelectorAll('a[href^=\"#scenario=\"]')].map((a) => a.hash.slice(10)))].sort()",
     );
-    let mut names: Vec<String> =
-        [scenarios::whole_library(), scenarios::public_outages()].concat().into_iter().map(|(name, _)| name).collect();
+    let mut names: Vec<String> = [scenarios::built_in_library(), scenarios::public_outages()]
+        .concat()
+        .into_iter()
+        .map(|(name, _)| name)
+        .collect();
     names.sort();
     assert_eq!(links, json!(names));
 

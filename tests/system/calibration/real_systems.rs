@@ -71,8 +71,8 @@ fn bottleneck(run: &CalibratedRun) -> String {
     };
     let consumer = |to: &str| to.split('/').next().unwrap().to_owned();
     match run.scenario.components.get(&cause.at) {
-        Some(models::spec::Component::Queue(queue)) => consumer(&queue.to),
-        Some(models::spec::Component::Stream(stream)) => consumer(&stream.to),
+        Some(models::component::Component::Queue(queue)) => consumer(&queue.to),
+        Some(models::component::Component::Stream(stream)) => consumer(&stream.to),
         Some(_) => {
             let uses = run.results.entries("component_uses", ["service", "component"]);
             uses.iter().filter(|[_, used]| *used == cause.at).map(|[user, _]| *user).collect::<Vec<_>>().join(", ")

@@ -73,12 +73,6 @@ const TABLE: &[Row] = &[
     ]),
     gate(&["availability rates.ron", "sweep rates.ron --over 1y --param services.shop.replicas=3,4 --reps 2"]),
     gate(&["audit s.ron"]),
-    // A search without any acceptable candidate has its own exit code.
-    Row {
-        commands: &["tune s.ron --vary services.shop.replicas=3,4 --all --goal min~p99"],
-        by_default: [0, 0, 99, 1, 1, 99],
-        allowing: Some([0, 0, 0, 1, 1, 99]),
-    },
     Row {
         commands: &["review old.ron s.ron --cap 10"],
         by_default: [0, 0, 4, 4, 4, 4],

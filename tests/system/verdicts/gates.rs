@@ -138,7 +138,6 @@ fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
         "test" => &[("test harmed.ron", 99)],
         "sweep" => &[("sweep harmed.ron --param services.front.workers=8,9 --reps 1", 99)],
         "merge" => &[("merge results/harmed-sweep", 99)],
-        "tune" => &[("tune harmed.ron --vary services.front.workers=8,9 --all --goal min~p99", 1)],
         "compare" => &[("compare healthy.ron harmed.ron --reps 2", 4), ("compare harmed.ron also.ron --reps 2", 4)],
         "snapshot" => &[("snapshot harmed.ron", 4)],
         "capacity" => &[("capacity harmed.ron --reps 2 --ci-width 30%", 99)],
@@ -158,12 +157,12 @@ fn gates(subcommand: &str) -> &'static [(&'static str, i32)] {
     }
 }
 
-/// The names of all subcommands, including the hidden `tune`.
+/// The names of all subcommands.
 fn subcommands(scratch: &Scratch) -> Vec<String> {
     let help = scratch.expect(0, "--help");
     let lines = help.lines().take_while(|line| *line != "Options:").filter(|line| line.starts_with("  "));
     let names = lines.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next());
-    names.chain(["tune"]).map(str::to_owned).collect()
+    names.map(str::to_owned).collect()
 }
 
 fn assert_no_gate_passes(name: &str, load: (&str, &str)) {

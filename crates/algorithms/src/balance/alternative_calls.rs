@@ -61,7 +61,6 @@ impl ServerGroup {
 
 /// The state of a [`ServerGroup`] during a run.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct GroupState {
     settings: ServerGroup,
     pool: Pool,

@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::geographic::{ByRegion, above_regions};
 use super::region_routing::StaleRegionRouter;
@@ -43,8 +43,6 @@ impl Settings for Anycast {
     fn validate(&self) -> Result<(), SettingsError> {
         self.inner.validate()
     }
-
-    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions()

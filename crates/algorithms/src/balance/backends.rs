@@ -50,7 +50,6 @@ pub struct Backends {
     /// The leader, if the service uses leader election.
     pub(super) elected: Option<BackendId>,
     /// Whether the service is waiting for an election: it has lost its leader and has no new one yet.
-    #[doc(hidden)]
     pub awaits_election: bool,
     /// The proxy's limit on the calls in flight to each backend.
     pub(super) maxconn: Option<u32>,
@@ -203,7 +202,6 @@ impl Backends {
         self.reached[id.index()] = reached;
     }
 
-    #[doc(hidden)]
     pub fn is_up(&self, id: BackendId) -> bool {
         self.up[id.index()]
     }

@@ -21,7 +21,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
 use sim_core::units::Ratio;
-use sim_core::{SettingsError, Time, forward_check};
+use sim_core::{SettingsError, Time};
 
 use super::hash_table::HashTable;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings, WhenFull};
@@ -114,8 +114,6 @@ impl Settings for ConsistentHash {
             _ => Ok(()),
         }
     }
-
-    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         Box::new(Hashing { table: HashTable::new(self.table), load_bound: self.load_bound.map(Ratio::fraction) })

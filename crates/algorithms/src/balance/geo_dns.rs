@@ -15,7 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::geographic::{ByRegion, above_regions};
 use super::region_routing::StaleRegionRouter;
@@ -74,8 +74,6 @@ impl Settings for GeoDns {
         refuse!(self.failure_threshold == 0, "failure_threshold", "must be at least 1");
         self.inner.validate()
     }
-
-    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions().into_iter().chain(self.regions.named()).collect()

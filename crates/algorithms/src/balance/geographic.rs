@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
-use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time};
 
 use super::balancer_tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
@@ -66,8 +66,6 @@ impl Settings for Geographic {
         self.regions.validate()?;
         self.inner.validate()
     }
-
-    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.inner.regions().into_iter().chain(self.regions.named()).collect()

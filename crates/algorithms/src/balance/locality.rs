@@ -119,7 +119,7 @@ impl LocalityRouter {
         LocalityRouter {
             locality,
             inner_follows_calls: balancer.follows() == Follows::Calls,
-            all: super::cloneable(balancer),
+            all: balancer,
             subsets: Vec::new(),
             by_zone: Vec::new(),
             by_region: Vec::new(),

@@ -41,10 +41,8 @@ mod smooth_round_robin;
 #[cfg(test)]
 mod tests;
 mod tiers;
-mod uncloneable_balancer;
 mod weighted_score;
 
-#[doc(hidden)]
 pub use alternative_calls::GroupState;
 pub use alternative_calls::ServerGroup;
 pub use anycast::Anycast;
@@ -72,8 +70,6 @@ use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time};
 pub use slow_start::SlowStart;
 pub use smooth_round_robin::SmoothWeightedRoundRobin;
 pub use tiers::{Split, Tier, Tiers};
-#[doc(hidden)]
-pub use uncloneable_balancer::cloneable;
 pub use weighted_score::Adaptive;
 
 use crate::outcome::Outcome;
@@ -148,23 +144,15 @@ pub trait Balance {
     /// Called when a backend returns to service, possibly as a different replica. Discard its statistics here.
     fn renewed(&mut self, _backend: BackendId) {}
 
-    /// Returns an independent copy, usually `Some(Box::new(self.clone()))`.
+    /// Returns an independent copy: `Some(Box::new(self.clone()))`. A run panics if it needs one and gets `None`.
     ///
-    /// Each shard and each version of a service needs its own balancer, and so does a clone of a running simulation. If
-    /// this method returns `None` (the default), they all share this one instance and its state, and a warning is
-    /// printed.
-    fn duplicate(&self) -> Option<Box<dyn Balance>> {
-        None
-    }
+    /// Each shard and each version of a service needs its own balancer, and so does a clone of a running simulation.
+    fn duplicate(&self) -> Option<Box<dyn Balance>>;
 }
 
-/// # Panics
-///
-/// If the balancer does not implement [`Balance::duplicate`].
 impl Clone for Box<dyn Balance> {
     fn clone(&self) -> Self {
-        self.duplicate()
-            .expect("to clone a boxed balancer, implement Balance::duplicate as Some(Box::new(self.clone()))")
+        self.duplicate().expect("Balance::duplicate must return Some(Box::new(self.clone()))")
     }
 }
 
@@ -232,7 +220,6 @@ impl<'a> Choice<'a> {
 
     /// Sets the caller's zone.
     #[inline]
-    #[doc(hidden)]
     pub fn in_zone(self, zone: ZoneId) -> Choice<'a> {
         Choice { zone, ..self }
     }
@@ -240,14 +227,12 @@ impl<'a> Choice<'a> {
     /// Sets whether same-zone routing may reuse a backend in `tried`. Pass true if those backends could serve the call,
     /// and a retry or hedge only prefers to avoid them.
     #[inline]
-    #[doc(hidden)]
     pub fn repeatable(self, may_repeat: bool) -> Choice<'a> {
         Choice { may_repeat, ..self }
     }
 
     /// Sets the request identifier.
     #[inline]
-    #[doc(hidden)]
     pub fn for_request(self, request: RequestRng) -> Choice<'a> {
         Choice { request: request.number(), ..self }
     }
@@ -318,8 +303,7 @@ crate::plugin::open_strategies! {
     /// The load-balancing algorithm that distributes calls over a service's replicas.
     ///
     /// Limitations: `RoundRobin`, `PeakEwma`, `CacheAware` and `BestModel` ignore the weights of groups, and a run
-    /// warns about that. A custom balancer that does not implement `Balance::duplicate` shares its state between
-    /// shards, versions and copies of a simulation.
+    /// warns about that.
     pub enum Balancer: Settings {
         /// Weighted random: picks a replica with probability proportional to its weight.
         Random(Random),
@@ -361,7 +345,3 @@ crate::plugin::open_strategies! {
         BestModel(BestModel),
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BuildContext`")]
-pub use self::BuildContext as Surroundings;

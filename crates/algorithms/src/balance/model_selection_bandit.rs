@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Settings, Settled};
 use crate::delivery::rollout::bandit::{Arm, Bandit, Thompson};
@@ -69,8 +69,6 @@ impl Settings for BestModel {
         refuse!(self.within == Some(SimDuration::ZERO), "within", "must be greater than 0s");
         self.bandit.validate().map_err(|error| error.under("bandit"))
     }
-
-    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         let (models, delayed, scores, candidates) = Default::default();

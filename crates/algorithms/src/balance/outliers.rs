@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::BackendId;
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
@@ -100,8 +100,6 @@ impl Outliers {
         refuse!(self.failures == Some(Ratio::ZERO), "failures", "must be greater than 0%");
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// The outlier detection state of one backend.

@@ -12,7 +12,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::exponential_decay::decay_factor;
 use super::power_of_choices::{Sample, check_choices};
@@ -49,8 +49,6 @@ impl Settings for PeakEwma {
         check_tau(self.tau)?;
         check_choices(self.choices)
     }
-
-    forward_check!();
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, Sampling::Distinct);

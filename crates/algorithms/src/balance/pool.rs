@@ -56,7 +56,7 @@ impl Pool {
         let notifies_calls = balancer.follows() == Follows::Calls;
         Pool {
             backends: Backends::default(),
-            balancer: super::cloneable(balancer),
+            balancer,
             notifies_calls,
             has_extras: health.is_some(),
             health: health.map(HealthRecords::new),
@@ -145,7 +145,7 @@ impl Pool {
             None => balancer,
         };
         self.notifies_calls = balancer.follows() == Follows::Calls;
-        self.balancer = super::cloneable(balancer);
+        self.balancer = balancer;
         (self.changed, self.has_new_backends) = (true, true);
     }
 
@@ -171,7 +171,6 @@ impl Pool {
     }
 
     /// Sets the actual reachability of a backend.
-    #[doc(hidden)]
     pub fn set_reached(&mut self, id: BackendId, reached: Reachability) {
         self.backends.reach(id, reached);
         self.changed = true;
@@ -195,7 +194,6 @@ impl Pool {
     }
 
     /// Sets the leader, or starts waiting for an election if `leader` is `None`.
-    #[doc(hidden)]
     pub fn elect(&mut self, leader: Option<BackendId>) {
         self.backends.elected = leader;
         self.backends.awaits_election = leader.is_none();
@@ -260,13 +258,11 @@ impl Pool {
 
     /// Whether any available backend is at its connection limit. If so, a call that found no backend can queue for a
     /// free slot.
-    #[doc(hidden)]
     pub fn is_crowded(&self) -> bool {
         self.maxconn_state.is_some() && self.backends.open_ids().iter().any(|id| !self.has_room(*id))
     }
 
     /// After a failed pick: the backend for which the call must queue, if it cannot use any other.
-    #[doc(hidden)]
     pub fn waits_for(&self) -> Option<BackendId> {
         self.maxconn_state.as_ref()?.waits_for
     }
@@ -276,25 +272,21 @@ impl Pool {
     }
 
     /// Whether any backend is in service, even if it is ejected.
-    #[doc(hidden)]
     pub fn has_backends_in_service(&self) -> bool {
         (0..self.backends.len() as u32).any(|id| self.backends.is_in_service(BackendId(id)))
     }
 
     /// The settings of the passive health checks, if there are any.
-    #[doc(hidden)]
     pub fn passive_health(&self) -> Option<&PassiveHealth> {
         self.health.as_ref().map(|health| &health.settings)
     }
 
     /// Whether calls prefer backends near their caller.
-    #[doc(hidden)]
     pub fn has_locality(&self) -> bool {
         self.locality.is_some()
     }
 
     /// Whether a queued call from `caller` may take a free slot of `backend`.
-    #[doc(hidden)]
     pub fn allows(&mut self, now: Time, caller: Place, backend: BackendId) -> bool {
         if self.has_locality() {
             self.catch_up(now);
@@ -304,13 +296,11 @@ impl Pool {
 
     /// Records a retry on the same backend as in flight, even if that backend is out of service. Returns `None` if it
     /// is at its connection limit.
-    #[doc(hidden)]
     pub fn repeat(&mut self, now: Time, backend: BackendId) -> Option<Picked> {
         self.has_room(backend).then(|| self.count(now, backend))
     }
 
     /// Counts a call that bypasses the balancer, such as one on a pooled connection.
-    #[doc(hidden)]
     pub fn count(&mut self, now: Time, backend: BackendId) -> Picked {
         // Notify the balancer of new backends first. A pick normally does that, but there may have been no pick yet: a
         // database component can choose a connection's backend without the balancer.
@@ -322,7 +312,6 @@ impl Pool {
 
     /// Counts a call whose backend was not chosen by the balancer. Returns `None` if the backend is out of service or
     /// at its connection limit.
-    #[doc(hidden)]
     pub fn take(&mut self, now: Time, backend: BackendId) -> Option<Picked> {
         self.catch_up(now);
         (backend != BackendId::NOBODY && self.backends.is_in_service(backend) && self.has_room(backend))
@@ -382,7 +371,6 @@ impl Pool {
     /// Records how a call ended, like [`settle`](Self::settle), with a closure that supplies the error detail. Only
     /// health checks and outlier detection use the detail.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn settle_with(
         &mut self,
         now: Time,
@@ -410,7 +398,6 @@ impl Pool {
     }
 
     /// Counts a persistent client connection to the backend.
-    #[doc(hidden)]
     pub fn hold(&mut self, id: BackendId) {
         self.backends.connect(id);
         // `Balance::sent` is not called for a persistent connection. If the balancer tracks calls, mark the pool as
@@ -419,7 +406,6 @@ impl Pool {
     }
 
     /// Removes `count` persistent client connections from the backend.
-    #[doc(hidden)]
     pub fn release(&mut self, id: BackendId, count: u32) {
         (0..count).for_each(|_| self.backends.disconnect(id));
         self.changed |= self.notifies_calls;

@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, SettingsError, Time, forward_check};
+use sim_core::{Draw, SettingsError, Time};
 
 use super::earliest_deadline_first::Deadlines;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Settings, WhenFull};
@@ -59,8 +59,6 @@ impl Settings for PowerOfChoices {
     fn validate(&self) -> Result<(), SettingsError> {
         check_choices(self.choices)
     }
-
-    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, self.sampling);

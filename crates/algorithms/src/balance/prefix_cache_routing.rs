@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
-use sim_core::{Ratio, SettingsError, Time, forward_check};
+use sim_core::{Ratio, SettingsError, Time};
 
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Settings};
 use crate::support::validation::refuse;
@@ -57,8 +57,6 @@ impl Settings for CacheAware {
         refuse!(!fits, "balance_rel_threshold", "must be at least 1, found {}", self.balance_rel_threshold);
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         Box::new(Router::new(CacheAware { shared: self.shared.or(context.shared), ..*self }))

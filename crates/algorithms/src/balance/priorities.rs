@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Ratio, SettingsError, Time, forward_check};
+use sim_core::{Draw, Ratio, SettingsError, Time};
 
 use super::balancer_tree::Tree;
 use super::{BackendId, Backends, Balance, Balancer, BuildContext, Choice, Follows, RoundRobin, Settings, Split};
@@ -66,8 +66,6 @@ impl Settings for Priorities {
         );
         self.inner.validate()
     }
-
-    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         let named = self.levels.iter().flatten().chain(self.weights.keys()).map(String::as_str);

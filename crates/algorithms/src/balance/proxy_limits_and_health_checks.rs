@@ -15,7 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, SettingsError, SimDuration, forward_check};
+use sim_core::{Draw, SettingsError, SimDuration};
 
 use crate::support::validation::refuse;
 
@@ -87,14 +87,11 @@ impl Proxy {
         refuse!(fall == 0 || rise == 0, "check", "`fall` and `rise` must be at least 1");
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 impl Checks {
     /// Returns the time until health checks detect that a replica has come up (`listens` is true) or gone down.
     /// `silent` means that the replica does not respond at all, so each check times out.
-    #[doc(hidden)]
     pub fn lag(&self, listens: bool, silent: bool, rng: &mut impl Draw) -> SimDuration {
         let next = self.inter.scale(rng.unit());
         let more = u64::from(if listens { self.rise } else { self.fall }) - 1;

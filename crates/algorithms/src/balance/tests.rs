@@ -132,7 +132,7 @@ fn every_registered_balancer_has_a_test_config_that_round_trips_through_ron() {
         assert!(!listing.about.is_empty());
     }
     for sample in samples() {
-        assert_eq!(sample.check(), Ok(()), "{sample:?}");
+        assert_eq!(sample.validate(), Ok(()), "{sample:?}");
         let text = ron_options().to_string(&sample).unwrap();
         assert_eq!(ron_options().from_str::<Balancer>(&text).as_ref(), Ok(&sample), "{text}");
     }
@@ -621,7 +621,7 @@ fn invalid_balancer_settings_are_rejected() {
         "Tiers([(balancer: Geographic(inner: Tiers([()])))])",
     ]
     .iter()
-    .map(|text| format!("{text}: {}\n", parse(text).check().expect_err(text)))
+    .map(|text| format!("{text}: {}\n", parse(text).validate().expect_err(text).to_string()))
     .collect();
     insta::assert_snapshot!(errors, @r#"
     PowerOfChoices(choices: 0): choices must be from 1 to 16, found 0

@@ -15,7 +15,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 use super::balancer_tree::Tree;
 use super::{Balance, Balancer, BuildContext, PowerOfChoices, RoundRobin, Settings};
@@ -93,8 +93,6 @@ impl Settings for Tiers {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn regions(&self) -> Vec<&str> {
         self.0.iter().flat_map(|tier| tier.balancer.regions()).collect()

@@ -22,7 +22,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, SettingsError, SimDuration, Time};
 
 use super::exponential_decay::decay_factor;
 use super::peak_ewma::check_tau;
@@ -90,8 +90,6 @@ impl Settings for Adaptive {
         check_tau(self.tau)?;
         self.choices.map_or(Ok(()), check_choices)
     }
-
-    forward_check!();
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let sample = self.choices.map(|choices| Sample::new(choices, Sampling::Distinct));

@@ -15,7 +15,6 @@ const BACKOFF_JITTER: f64 = 0.2;
 
 /// Why a connection could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum ConnectError {
     NameNotFound,
     NoBackend,
@@ -32,7 +31,6 @@ pub enum ConnectError {
 
 /// How a call proceeds when it needs a connection: use an existing one, open one, wait or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Slot {
     Use(ConnectionId),
     Open,
@@ -74,7 +72,6 @@ impl Group {
 /// The groups of interchangeable connections of all clients. A group is kept only while it has a connection, queued
 /// calls or a backoff.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct Groups(BTreeMap<GroupKey, Group>);
 
 impl Groups {

@@ -17,7 +17,6 @@ struct Lease {
 
 /// The leases of all pooled connections.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct Leases {
     /// The lease of each connection, indexed by the connection's slot.
     leases: Vec<Lease>,

@@ -20,22 +20,16 @@ mod stats;
 mod table;
 mod tried_addresses;
 
-#[doc(hidden)]
 pub use interchangeable_groups::{ConnectError, Groups, Slot};
-#[doc(hidden)]
 pub use leases::Leases;
-#[doc(hidden)]
 pub use resolver::Resolver;
 pub use settings::{
     BalancingLayer, Caller, ClientConnections, HttpProtocol, KeepalivePing, NameResolution, ReuseOrder,
     ServerConnections,
 };
-#[doc(hidden)]
 pub use state::{
     Address, ChannelKey, Client, Closure, Connection, ConnectionId, Deadline, GroupKey, Handshake, Owner, Timeouts,
 };
 pub use stats::ConnectionStats;
-#[doc(hidden)]
 pub use table::{ConnectionTable, Stream};
-#[doc(hidden)]
 pub use tried_addresses::Attempts;

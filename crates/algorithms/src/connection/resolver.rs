@@ -13,7 +13,6 @@ const GRPC_RESOLUTION_INTERVAL: SimDuration = SimDuration::from_secs(30);
 
 /// A client's cached DNS result: the addresses from its latest lookup, and which address it uses next.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Resolver {
     addresses: Arc<[Address]>,
     cursor: usize,

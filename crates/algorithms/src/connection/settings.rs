@@ -271,7 +271,6 @@ impl ClientConnections {
 
     /// Whether the client applies a service's balancer to the addresses that it has resolved, provided that the service
     /// has passive health checks.
-    #[doc(hidden)]
     pub fn can_use_balancer(&self) -> bool {
         self.balancing == BalancingLayer::L7 && !self.is_multiplexed()
     }

@@ -10,12 +10,10 @@ use crate::place::RegionId;
 use crate::support::slots::SlotId;
 
 /// Identifies a connection until its owner drops it.
-#[doc(hidden)]
 pub type ConnectionId = SlotId<Connection>;
 
 /// Represents the IP address of a pod. A replacement pod can reuse the `ReplicaId`, but has a different address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Address {
     pub replica: ReplicaId,
     pub pod: Option<PodId>,
@@ -23,7 +21,6 @@ pub struct Address {
 
 /// A process that makes calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Client {
     Replica(ReplicaId),
     Workload(WorkloadId, RegionId, u32),
@@ -31,7 +28,6 @@ pub enum Client {
 
 /// Identifies a channel: the connections from one client to one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct ChannelKey {
     pub client: Client,
     /// The index of the route, which holds the target service and the client's connection settings for that service.
@@ -41,7 +37,6 @@ pub struct ChannelKey {
 /// Identifies a group of interchangeable connections from one client: its connections to one address or, with L4
 /// balancing, all its connections to the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct GroupKey {
     pub channel: ChannelKey,
     pub address: Option<Address>,
@@ -49,7 +44,6 @@ pub struct GroupKey {
 
 /// The client side of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Owner {
     /// A connection pool owns the connection, and lends it to tasks.
     Pool,
@@ -60,7 +54,6 @@ pub enum Owner {
 
 /// The next step of opening a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Handshake {
     /// The client sends a SYN.
     Syn,
@@ -72,7 +65,6 @@ pub enum Handshake {
 
 /// How the server side of a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Closure {
     /// The server sent a GOAWAY or a FIN. Requests in progress complete.
     Graceful,
@@ -91,7 +83,6 @@ pub(super) enum ServerSide {
 
 /// Something that happens to a connection at a known time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Deadline {
     Handshake(Handshake),
     ConnectTimeout,
@@ -108,7 +99,6 @@ pub enum Deadline {
 
 /// The timeouts of both ends. [`SimDuration::MAX`] means none.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Timeouts {
     pub connect: SimDuration,
     pub server_idle: SimDuration,
@@ -119,7 +109,6 @@ pub struct Timeouts {
 
 /// A connection between a client and a replica.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Connection {
     pub service: ServiceId,
     pub to: Address,

@@ -13,7 +13,6 @@ use crate::support::table::Id;
 
 /// Whether a call's current attempt is waiting for a connection or has been assigned to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Stream {
     /// The attempt is waiting for a connection. The fields are the connection group and the time at which the wait
     /// began.
@@ -38,7 +37,6 @@ struct Ends {
 
 /// All connections.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct ConnectionTable {
     connections: Slots<Connection>,
     /// The connection list and counts of each replica.

@@ -17,7 +17,6 @@ struct History {
 /// The attempt history of each call, indexed by `CallId::index`. A later call that reuses the index replaces the
 /// history.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct Attempts(Vec<History>);
 
 impl Attempts {

@@ -104,7 +104,6 @@ fn next_multiple(now: Time, interval: SimDuration) -> Time {
 /// The backoff between self-healing syncs. It holds the number of reverts since the current commit, and the time of the
 /// last revert.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Backoff {
     attempts: u32,
     last: Time,
@@ -143,7 +142,6 @@ pub struct Reverted {
 }
 
 impl Reverted {
-    #[doc(hidden)]
     pub fn new(at: Time, service: ServiceId, drift: Drift, release: Option<ReleaseId>) -> Reverted {
         Reverted { at, service, drift, release }
     }

@@ -19,7 +19,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, SettingsError, SimDuration, Time};
 
 use crate::support::validation::refuse;
 
@@ -89,11 +89,6 @@ impl DnsCache {
         vec![CandidateChange::new("", "None", "keep all records in memory")]
     }
 
-    #[doc(hidden)]
-    pub fn levers(&self) -> Vec<CandidateChange> {
-        self.candidate_changes()
-    }
-
     /// Returns how long cluster DNS keeps resolving all names after the API servers stop responding.
     pub fn lasts(self) -> SimDuration {
         self.without_api + self.serve_stale
@@ -132,8 +127,6 @@ impl ApiSettings {
         Ok(())
     }
 
-    forward_check!(pub fn check(&self));
-
     /// Returns the changes to these settings that `gameday advise` evaluates.
     pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
@@ -142,11 +135,6 @@ impl ApiSettings {
             changes.push(CandidateChange::new("priorities", true, "enable API Priority and Fairness"));
         }
         changes
-    }
-
-    #[doc(hidden)]
-    pub fn levers(&self) -> Vec<CandidateChange> {
-        self.candidate_changes()
     }
 
     /// The combined concurrency limit (seats) of all API servers.
@@ -162,11 +150,6 @@ impl ApiSettings {
     /// Returns the cost of a write, in seat-seconds. `nodes` is the number of nodes that must be notified of it.
     pub fn write_cost(&self, nodes: f64) -> f64 {
         self.request.as_secs_f64() + self.object.as_secs_f64() * nodes
-    }
-
-    #[doc(hidden)]
-    pub fn tell(&self, nodes: f64) -> f64 {
-        self.write_cost(nodes)
     }
 }
 

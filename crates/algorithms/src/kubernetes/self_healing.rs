@@ -36,7 +36,6 @@ labelled! {
 
 impl Cause {
     /// Whether the cause lies in the process itself, rather than in its node or an external action.
-    #[doc(hidden)]
     pub fn is_own(self) -> bool {
         matches!(self, Cause::Crash | Cause::OutOfMemory | Cause::StartupProbe | Cause::LivenessProbe)
     }

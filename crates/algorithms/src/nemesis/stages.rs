@@ -13,7 +13,6 @@ const ENDED_MAX: usize = 1_024;
 /// The line and the column of a call, and how often the same evaluation has made it before.
 type Call = [u32; 3];
 
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Stage {
     pub start: Time,

@@ -20,7 +20,6 @@ use sim_core::rng::hash_name;
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
 use sim_core::{RequestRng, SimDuration};
-#[doc(hidden)]
 pub use transport::{
     median_retransmission_delay, retransmission_delay, retransmission_delay_in_stream, transmission_after,
 };
@@ -119,7 +118,6 @@ impl Network {
 
     /// Returns the hash of a region's name. It seeds the region's random streams, so that they do not depend on the
     /// order of the regions.
-    #[doc(hidden)]
     pub fn identity(&self, region: RegionId) -> u64 {
         self.identities.get(usize::from(region.0)).copied().unwrap_or_default()
     }
@@ -143,7 +141,6 @@ impl Network {
     }
 
     /// Like [`Network::delay`], for a sender whose retransmissions assume this `round_trip`.
-    #[doc(hidden)]
     #[inline]
     pub fn delay_with_estimate(
         &self,
@@ -163,7 +160,6 @@ impl Network {
     }
 
     /// The mean round-trip time.
-    #[doc(hidden)]
     pub fn round_trip(&self, route: Route) -> SimDuration {
         self.path(route).mean * 2
     }
@@ -171,11 +167,6 @@ impl Network {
     /// The time from sending a message until TCP stops retransmitting it.
     pub fn transport_timeout(&self, route: Route) -> SimDuration {
         transport::total_timeout(self.path(route).mean * 2)
-    }
-
-    #[doc(hidden)]
-    pub fn patience(&self, route: Route) -> SimDuration {
-        self.transport_timeout(route)
     }
 
     /// Returns the matrix of mean one-way latencies between regions, indexed `[from][to]`, without jitter or loss. The
@@ -192,7 +183,6 @@ impl Network {
     }
 
     /// The probability that a packet is lost without any fault.
-    #[doc(hidden)]
     pub fn loss(&self) -> f64 {
         self.loss
     }

@@ -13,7 +13,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
 use sim_core::units::Ratio;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::City;
 use crate::support::validation::refuse;
@@ -101,8 +101,6 @@ impl NetworkSettings {
         }
         self.check_connected(regions)
     }
-
-    forward_check!(pub fn check(&self, regions: &[(String, Region)]));
 
     /// Checks that the latency between every pair of regions is known, either from their cities or from a `wan` link.
     fn check_connected(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {

@@ -28,7 +28,7 @@ fn latency_depends_on_node_zone_and_region() {
     let regions = [region("us", Some("new-york")), region("eu", Some("london")), region("uk", Some("london"))];
     let link = Link { between: ("eu".to_owned(), "us".to_owned()), latency: constant(40) };
     let settings = NetworkSettings { wan: vec![link], ..NetworkSettings::default() };
-    assert_eq!(settings.check(&regions), Ok(()));
+    assert_eq!(settings.validate(&regions), Ok(()));
     let network = Network::new(&settings, &regions, &Recordings::default());
     let home = place(0, 0, 0);
     for (other, micros) in [
@@ -99,7 +99,8 @@ fn a_lost_message_costs_a_round_trip_plus_the_minimum_rto() {
 
 #[test]
 fn validation_errors_name_the_field_path() {
-    let check = |settings: &NetworkSettings, regions: &[(String, Region)]| settings.check(regions).unwrap_err();
+    let check =
+        |settings: &NetworkSettings, regions: &[(String, Region)]| settings.validate(regions).unwrap_err().to_string();
     let plain = NetworkSettings::default();
     let unzoned = ("us".to_owned(), Region { city: None, zones: 0 });
     assert!(check(&plain, &[unzoned]).starts_with("regions.us.zones: must be at least 1"));

@@ -20,7 +20,6 @@ fn initial_rto(round_trip: SimDuration) -> SimDuration {
 
 /// Samples how long retransmissions delay a message, if each transmission is lost with probability `loss`. Returns
 /// `None` if the sender gives up.
-#[doc(hidden)]
 pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl Draw) -> Option<SimDuration> {
     let mut delay = SimDuration::ZERO;
     let mut pause = initial_rto(round_trip);
@@ -35,7 +34,6 @@ pub fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl D
 }
 
 /// The median of [`retransmission_delay`] on a short path, up to the time of the last retransmission.
-#[doc(hidden)]
 pub fn median_retransmission_delay(loss: f64) -> SimDuration {
     let losses = libm::log(0.5) / libm::log(loss);
     let tries = transmissions(SimDuration::ZERO, Time::ZERO).take((losses.abs() as usize).saturating_add(1));
@@ -44,7 +42,6 @@ pub fn median_retransmission_delay(loss: f64) -> SimDuration {
 
 /// Like [`retransmission_delay`], for a message that the next one on its connection follows after `gap`. Unless that is
 /// lost too, it reveals the loss before the timeout.
-#[doc(hidden)]
 pub fn retransmission_delay_in_stream(
     loss: f64,
     round_trip: SimDuration,
@@ -67,7 +64,6 @@ pub(crate) fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterato
 }
 
 /// The first transmission after `now` of a message first sent at `sent`, if any remains.
-#[doc(hidden)]
 pub fn transmission_after(round_trip: SimDuration, sent: Time, now: Time) -> Option<Time> {
     transmissions(round_trip, sent).find(|at| *at > now)
 }

@@ -63,11 +63,6 @@ impl<T: ?Sized + 'static> Custom<T> {
     pub fn settings(&self) -> &T {
         self.value.settings()
     }
-
-    /// Returns the plug-in's settings if they have the type `S`.
-    pub(crate) fn downcast<S: Any>(&self) -> Option<&S> {
-        self.value.as_any().downcast_ref()
-    }
 }
 
 impl<T: ?Sized> Clone for Custom<T> {

@@ -21,7 +21,6 @@ use serde::de::DeserializeOwned;
 
 pub use self::custom_settings::Custom;
 pub use self::strategy_family::Family;
-#[doc(hidden)]
 pub use self::strategy_family::{Name, open_strategies};
 
 /// The traits that every plug-in's settings type needs, in addition to the settings trait for its kind of strategy.
@@ -118,7 +117,6 @@ pub fn registered() -> Vec<&'static Registration> {
 }
 
 /// Returns the names of all built-in and registered strategies of the enum called `family`, the built-in ones first.
-#[doc(hidden)]
 pub fn names(family: &str, built_in: &'static [&'static str]) -> &'static [&'static str] {
     static LISTS: Mutex<BTreeSet<&'static [&'static str]>> = Mutex::new(BTreeSet::new());
 
@@ -135,7 +133,6 @@ pub fn names(family: &str, built_in: &'static [&'static str]) -> &'static [&'sta
 }
 
 /// Returns the deserialiser of the settings of the plug-in called `name`, if the family `F` has one.
-#[doc(hidden)]
 pub fn reader<F: Family>(name: &str) -> Option<&'static Erased<Custom<F::Settings>>> {
     let table = TABLE.read().unwrap_or_else(PoisonError::into_inner);
     let registration: &'static Registration =

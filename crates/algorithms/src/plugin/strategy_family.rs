@@ -20,7 +20,6 @@ pub trait Family: Sized + 'static {
 }
 
 /// Deserialises the name of an enum variant, accepting only the listed names.
-#[doc(hidden)]
 pub struct Name(pub &'static [&'static str]);
 
 impl<'de> DeserializeSeed<'de> for Name {
@@ -45,7 +44,6 @@ impl Visitor<'_> for Name {
 
 /// Declares a strategy enum like [`sim_core::strategies`], with an additional `Custom` variant for plug-ins. Scenario
 /// files write the plug-in's registered name instead of `Custom`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! open_strategies {
     (
@@ -130,5 +128,4 @@ macro_rules! open_strategies {
     };
 }
 
-#[doc(hidden)]
 pub use open_strategies;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::stats::Histogram;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, Wake, check_limit};
 use crate::metric_spec::{Kind, Reading};
@@ -57,8 +57,6 @@ impl Settings for AdaptiveTimeout {
         refuse!(self.min > self.max, "min", "{} must be at most `max` ({})", self.min, self.max);
         check_limit(self.min).map_err(|error| error.under("min"))
     }
-
-    forward_check!();
 
     fn readings(&self) -> &'static [Reading] {
         &[

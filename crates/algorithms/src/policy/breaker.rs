@@ -24,7 +24,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
 use crate::metric_spec::{Kind, Reading};
@@ -114,8 +114,6 @@ impl Settings for CircuitBreaker {
         refuse!(self.trials == 0, "trials", "must be at least 1");
         counts.map_or(Ok(()), ErrorClass::validate).map_err(|error| error.under("counts"))
     }
-
-    forward_check!();
 
     fn is_per_caller(&self) -> bool {
         true
@@ -347,11 +345,6 @@ impl Breaker {
             *left = (*left + 1).min(self.settings.trials);
         }
     }
-
-    #[doc(hidden)]
-    pub fn called_off(&mut self) {
-        self.cancelled()
-    }
 }
 
 impl Policy for Breaker {
@@ -405,7 +398,7 @@ mod tests {
     #[test]
     fn five_consecutive_failures_open_the_breaker_and_three_successes_close_it() {
         let settings = CircuitBreaker { window: Window::InARow(5), trials: 3, ..CircuitBreaker::default() };
-        assert_eq!(settings.check(), Ok(()));
+        assert_eq!(settings.validate(), Ok(()));
         let mut breaker = Breaker::new(settings, Time::ZERO);
         let mut now = Time::ZERO;
         let mut ends = |breaker: &mut Breaker, calls: &str| {

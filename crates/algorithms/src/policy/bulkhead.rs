@@ -15,7 +15,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Wake};
 use crate::ids::CallId;
@@ -71,8 +71,6 @@ impl Settings for Bulkhead {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn limits_concurrency(&self) -> bool {
         true

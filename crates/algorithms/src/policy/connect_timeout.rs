@@ -5,7 +5,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, Policy, Settings, Settle};
 use crate::connection::ClientConnections;
@@ -31,8 +31,6 @@ impl Settings for ConnectTimeout {
         refuse!(client.validate().is_err(), "after", "must be longer than 0s, and at most 127s, when Linux gives up");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let change =

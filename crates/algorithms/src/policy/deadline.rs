@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, CallState, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
@@ -20,8 +20,6 @@ impl Settings for Deadline {
     fn validate(&self) -> Result<(), SettingsError> {
         check_limit(self.0)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         other_limits("Deadline", self.0).into()

@@ -12,7 +12,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::stats::Histogram;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, To, Wake, check_limit};
 use crate::metric_spec::{Kind, Reading};
@@ -63,8 +63,6 @@ impl Settings for Hedge {
         );
         self.after.map_or(Ok(()), check_limit)
     }
-
-    forward_check!();
 
     fn attempts_max(&self) -> u32 {
         self.attempts.into()

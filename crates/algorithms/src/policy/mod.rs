@@ -48,10 +48,11 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 pub use timeout::Timeout;
 
+pub use self::kinds::CallPolicy;
+pub use self::retry::Retry;
 use crate::ids::CallId;
 use crate::metric_spec::Reading;
 use crate::outcome::{ErrorDetail, Outcome};
-pub use crate::released::policy::{CallPolicy, Retry};
 
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
 ///
@@ -110,7 +111,6 @@ pub trait Policy: DynClone {
     }
 
     /// The time limit for a connection that the call opens, in place of that of the caller's connections.
-    #[doc(hidden)]
     fn connect_timeout(&self) -> Option<SimDuration> {
         None
     }
@@ -121,7 +121,6 @@ dyn_clone::clone_trait_object!(Policy);
 /// Reports an attempt's outcome to a policy: through [`Policy::settle_error`] if there is an error detail, and
 /// otherwise through [`Policy::settle`].
 #[inline]
-#[doc(hidden)]
 pub fn settle(
     policy: &mut dyn Policy,
     now: Time,
@@ -290,8 +289,10 @@ pub struct CallState {
 
 /// The settings of a policy: they validate themselves, describe the policy and build a [`Policy`].
 pub trait Settings {
-    /// Validates the settings and returns any error as `field: message`.
-    fn check(&self) -> Result<(), String>;
+    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
@@ -348,13 +349,3 @@ fn check_limit(limit: SimDuration) -> Result<(), SettingsError> {
         _ => Ok(()),
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CallContext`")]
-pub use self::CallContext as Passage;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CallState`")]
-pub use self::CallState as Memo;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `FastPathHint`")]
-pub use self::FastPathHint as Habit;

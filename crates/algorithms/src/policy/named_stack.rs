@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 use super::{Policy, Settings};
 
@@ -15,8 +15,6 @@ impl Settings for Bundle {
     fn validate(&self) -> Result<(), SettingsError> {
         Ok(())
     }
-
-    forward_check!();
 
     /// Panics, because a bundle must be expanded into its policies before they are built.
     fn build(&self) -> Box<dyn Policy> {

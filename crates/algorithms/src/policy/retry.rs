@@ -15,7 +15,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time};
 
 use super::retry_budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
@@ -194,8 +194,6 @@ impl Settings for Retry {
         );
         self.budget.map_or(Ok(()), |budget| budget.validate())
     }
-
-    forward_check!();
 
     fn attempts_max(&self) -> u32 {
         self.attempts
@@ -417,7 +415,7 @@ mod tests {
     #[test]
     fn invalid_retry_settings_are_rejected() {
         let secs = SimDuration::from_secs;
-        assert_eq!(Retry { first: secs(20), max: secs(20), ..Retry::default() }.check(), Ok(()));
+        assert_eq!(Retry { first: secs(20), max: secs(20), ..Retry::default() }.validate(), Ok(()));
         let refused = [
             ("attempts", Retry { attempts: 0, ..Retry::default() }),
             ("attempts", Retry { attempts: ATTEMPTS_MAX + 1, ..Retry::default() }),
@@ -427,7 +425,7 @@ mod tests {
             ("on", Retry { on: vec![Outcome::Ok], ..Retry::default() }),
         ];
         for (field, retry) in refused {
-            let error = retry.check().expect_err(field);
+            let error = retry.validate().expect_err(field).to_string();
             assert!(error.starts_with(&format!("{field}: ")), "{error}");
         }
     }

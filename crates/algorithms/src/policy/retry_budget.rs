@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use crate::support::validation::refuse;
 
@@ -85,8 +85,6 @@ impl Budget {
         }
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 
     /// Returns the initial balance.
     pub(super) fn initial_balance(self) -> BudgetBalance {

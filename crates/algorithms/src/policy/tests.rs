@@ -8,7 +8,7 @@ use super::limit::{FixedWindow, LimitSettings, SlidingWindow, TokenBucket};
 use super::{Admit, Budget, Bulkhead, CallContext, CallState, Effect, Jitter, Settings, Settle};
 use crate::ids::CallId;
 use crate::outcome::Outcome;
-use crate::spec::Retry;
+use crate::policy::Retry;
 
 /// The state of a test call through a single policy layer.
 pub(super) struct TestCall {

@@ -7,7 +7,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Admit, CallContext, FastPathHint, Policy, Settings, Settle, Wake, check_limit, other_limits};
 use crate::outcome::Outcome;
@@ -21,8 +21,6 @@ impl Settings for Timeout {
     fn validate(&self) -> Result<(), SettingsError> {
         check_limit(self.0)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let description = "propagate the timeout as a deadline";

@@ -55,7 +55,6 @@ use super::journal::WriteId;
 use super::member::{Input, Member, Output, Role};
 use super::message::Message;
 use super::settings::Settings;
-#[doc(hidden)]
 pub use crate::network::impairment::Impairment;
 use crate::support::slots::{SlotId, Slots};
 
@@ -298,7 +297,6 @@ impl<W: Watch> Group<W> {
     }
 
     /// A number that rises whenever a member's role, term or leader changes, or it starts, stops or is cut off.
-    #[doc(hidden)]
     #[inline]
     pub fn epoch(&self) -> u64 {
         self.epoch
@@ -320,13 +318,11 @@ impl<W: Watch> Group<W> {
     }
 
     /// Makes each member's main loop wait for its syncs from now on, as in etcd (see `blocking_disk_sync.rs`).
-    #[doc(hidden)]
     pub fn block_on_sync(&mut self) {
         self.blocks_on_sync = true;
     }
 
     /// Whether a member's main loop is waiting for a sync that takes longer than the heartbeat interval.
-    #[doc(hidden)]
     pub fn is_stalled(&self, id: MemberId) -> bool {
         self.hosts[id.index()].main_loop.wait().is_some_and(|wait| wait > self.heartbeat)
     }
@@ -519,13 +515,11 @@ impl<W: Watch> Group<W> {
     }
 
     /// Returns the members' decisions about leadership, in time order.
-    #[doc(hidden)]
     pub fn decisions(&self) -> &[Decision] {
         &self.decisions.all
     }
 
     /// Forgets the decisions so far.
-    #[doc(hidden)]
     pub fn clear_decisions(&mut self) {
         self.decisions = Decisions::default();
     }

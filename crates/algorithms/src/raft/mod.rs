@@ -8,7 +8,6 @@ mod blocking_disk_sync;
 pub mod check;
 pub mod configuration;
 mod deliberate_bugs;
-#[doc(hidden)]
 pub mod elections;
 pub mod group;
 pub mod journal;

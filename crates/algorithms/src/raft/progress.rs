@@ -57,7 +57,6 @@ impl Progress {
     }
 
     /// Whether the member is being sent a snapshot.
-    #[doc(hidden)]
     pub fn needs_snapshot(&self) -> bool {
         matches!(self.flow, Flow::Snapshot { .. })
     }

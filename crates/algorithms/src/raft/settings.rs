@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::deliberate_bugs::Mutant;
 use crate::support::validation::refuse;
@@ -127,6 +127,4 @@ impl Settings {
         }
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }

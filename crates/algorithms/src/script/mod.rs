@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 use sim_core::SettingsError;
 
 pub use self::parameter::Parameter;
-pub use self::settings::{ScriptedAutoscaler, ScriptedBalancer, ScriptedRetry, ScriptedVerdict};
+pub use self::settings::{ScriptedAutoscaler, ScriptedBalancer, ScriptedOrder, ScriptedRetry, ScriptedVerdict};
 use crate::balance::Balance;
 use crate::delivery::rollout::Observed;
 use crate::kubernetes::scale::Scale;
@@ -44,13 +44,11 @@ pub trait Program: Send + Sync + RefUnwindSafe {
     fn verdict(&self, versions: &[Observed; 2], state: &mut SavedState) -> Option<bool>;
 
     /// Builds a nemesis that runs this script. It gets its metrics and then its triggers in these `variables`.
-    #[doc(hidden)]
     fn nemesis(&self, _variables: &[&str]) -> Option<Box<dyn Nemesis>> {
         None
     }
 
     /// Builds a queue order that runs this script. The default has none.
-    #[doc(hidden)]
     fn queue_order(&self) -> Option<Box<dyn QueueOrder>> {
         None
     }
@@ -101,7 +99,6 @@ pub struct Script<'a> {
 
 /// The compiled program or its compile error. Clones of the settings share it, and equality ignores it.
 #[derive(Clone, Default)]
-#[doc(hidden)]
 pub struct Slot(Arc<OnceLock<Result<Arc<dyn Program>, String>>>);
 
 impl PartialEq for Slot {
@@ -117,7 +114,6 @@ impl fmt::Debug for Slot {
 }
 
 impl<'a> Script<'a> {
-    #[doc(hidden)]
     pub fn new(role: Role, params: &'a BTreeMap<String, Parameter>, slot: &'a Slot) -> Script<'a> {
         Script { role, code: None, file: None, params, signals: Vec::new(), slot }
     }
@@ -127,15 +123,6 @@ impl<'a> Script<'a> {
         self.slot.0.get_or_init(compile);
     }
 
-    /// Stores the result of compiling `original`, which is the same script, if it has been compiled.
-    #[doc(hidden)]
-    pub fn attach_from(&self, original: &Script<'_>) {
-        if let Some(compiled) = original.slot.0.get() {
-            self.attach(|| compiled.clone());
-        }
-    }
-
-    #[doc(hidden)]
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.code.is_some() == self.file.is_some(), "", "set either `code` or `file`");
         let field = if self.code.is_some() { "code" } else { "file" };
@@ -154,7 +141,6 @@ impl<'a> Script<'a> {
         self.compiled().is_some_and(|program| program.uses(variable))
     }
 
-    #[doc(hidden)]
     pub fn program(&self) -> &'a dyn Program {
         self.compiled().expect("the settings have been validated")
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::{Parameter, Role, Script, Slot};
 use crate::balance::{self, Balance, Balancer, BuildContext};
@@ -19,7 +19,6 @@ use crate::support::validation::refuse;
 const ATTEMPTS_MAX: u32 = 1_000;
 
 /// Declares the settings struct of a scripted strategy, with the given fields plus `code`, `file` and `params`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! scripted {
     ($(#[$about:meta])* pub struct $name:ident { $($fields:tt)* }) => {
@@ -107,8 +106,6 @@ impl scale::Settings for ScriptedAutoscaler {
         self.script().validate()
     }
 
-    forward_check!();
-
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
     }
@@ -141,8 +138,6 @@ impl balance::Settings for ScriptedBalancer {
     fn validate(&self) -> Result<(), SettingsError> {
         self.script_for(Role::Balancer).validate()
     }
-
-    forward_check!();
 
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
         self.script_for(Role::Balancer).program().balancer()
@@ -192,8 +187,6 @@ impl policy::Settings for ScriptedRetry {
         refuse!(!(1..=ATTEMPTS_MAX).contains(&self.attempts), "attempts", "must be from 1 to {ATTEMPTS_MAX}");
         self.script().validate()
     }
-
-    forward_check!();
 
     fn attempts_max(&self) -> u32 {
         self.attempts

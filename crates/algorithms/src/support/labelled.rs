@@ -1,7 +1,6 @@
 //! A macro for enums whose variants have a label in results.
 
 /// Declares an enum with a list of all its variants and a label for each, which defaults to the variant's name.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! labelled {
     ($(#[$about:meta])+ pub enum $name:ident { $($(#[$doc:meta])+ $entry:ident $(= $label:literal)?,)+ }) => {
@@ -25,7 +24,6 @@ macro_rules! labelled {
     };
 }
 
-#[doc(hidden)]
 #[macro_export]
 macro_rules! label {
     ($entry:ident) => {

@@ -20,13 +20,11 @@ impl<T> SlotId<T> {
     }
 
     /// Packs the ID's index and generation into one `u64`.
-    #[doc(hidden)]
     pub fn word(self) -> u64 {
         u64::from(self.index) << 32 | u64::from(self.generation)
     }
 
     /// Unpacks an ID from the result of `word`.
-    #[doc(hidden)]
     pub fn from_word(word: u64) -> SlotId<T> {
         SlotId { index: (word >> 32) as u32, generation: word as u32, marker: PhantomData }
     }
@@ -69,7 +67,6 @@ impl<T> std::fmt::Debug for SlotId<T> {
 /// A generational arena that stores values under stable IDs. The separate `Tag` type lets other modules hold IDs
 /// without importing `T`.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Slots<T, Tag = T> {
     slots: Vec<Slot<T>>,
     /// The head of the free list: the index of the most recently freed slot, or `u32::MAX` if no slot is free.
@@ -200,13 +197,11 @@ impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
 
 /// The ID of a list in [`Lists`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct ListId(NonZeroU32);
 
 /// A pool of lists. An object that rarely needs a list can store just an optional list ID. Freed lists are reused with
 /// their allocations.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Lists<T> {
     lists: Vec<Vec<T>>,
     free: Vec<ListId>,

@@ -99,7 +99,6 @@ impl<'a, I, T> IntoIterator for &'a mut Table<I, T> {
 }
 
 /// Implements indexing by ID for a type that owns tables, without exposing insertion or removal.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! found_by_id {
     ($owner:ty { $($table:ident[$id:ty] => $thing:ty),+ $(,)? }) => {

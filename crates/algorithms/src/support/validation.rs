@@ -6,7 +6,6 @@ use sim_core::SettingsError;
 ///
 /// The arguments are the condition, the field path (a `&str`, empty for the settings as a whole), and the message in
 /// `format!` syntax: `refuse!(self.max < min, "max", "must be at least {min}")`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! refuse {
     ($invalid:expr, $field:expr, $($message:tt)+) => {

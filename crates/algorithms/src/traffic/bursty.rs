@@ -11,7 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time};
 
 use super::rate_curve::Clock;
 use super::{Arrive, BuildContext, Settings, clock};
@@ -121,8 +121,6 @@ impl Settings for Bursty {
         );
         Ok(())
     }
-
-    forward_check!(fn check(&self, context: &BuildContext));
 
     fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
         let scale = self.scale();

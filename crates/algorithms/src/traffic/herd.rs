@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time};
 
 use super::{Arrive, BuildContext, Settings};
 use crate::support::validation::refuse;
@@ -48,8 +48,6 @@ impl Settings for Herd {
         );
         Ok(())
     }
-
-    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         true

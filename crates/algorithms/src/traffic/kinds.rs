@@ -1,6 +1,6 @@
 //! The list of arrival processes that a scenario can name.
 
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 use super::{BuildContext, Bursty, Counts, Deterministic, Herd, Poisson, Settings, Times};
 
@@ -47,6 +47,4 @@ impl Arrivals {
         }
         (**self).validate(context)
     }
-
-    forward_check!(pub fn check(&self, context: &BuildContext));
 }

@@ -34,9 +34,10 @@ pub use recordings::{CountTrace, TimeTrace, Traces, Works};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
-use sim_core::{Rng, SettingsError, Time, forward_check};
+use sim_core::{Rng, SettingsError, Time};
 
-pub use crate::released::traffic::{Arrivals, Visit};
+pub use self::kinds::Arrivals;
+pub use self::visit::{JourneyStep, OnError, StepKey, Visit};
 use crate::support::validation::refuse;
 
 /// An arrival process, which generates the arrival times of an open workload.
@@ -72,14 +73,9 @@ pub struct BuildContext {
 
 /// The settings of an arrival process: they validate themselves and build an [`Arrive`].
 pub trait Settings {
-    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
-    fn check(&self, _context: &BuildContext) -> Result<(), String> {
+    /// Validates the settings. The default accepts all settings.
+    fn validate(&self, _context: &BuildContext) -> Result<(), SettingsError> {
         Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
-        crate::support::validation::from_check(self.check(context))
     }
 
     /// Returns whether the process generates arrival times without a rate, as a replay does. If it does, the workload
@@ -125,8 +121,6 @@ impl Users {
         refuse!(self.count == 0, "count", "must be at least 1");
         self.think.validate().map_err(|error| error.under("think"))
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// Builds the clock that turns the workload's rate profile into arrival times. Panics if the workload has no rate,
@@ -138,7 +132,3 @@ fn clock(context: &BuildContext) -> rate_curve::Clock {
 
 #[cfg(test)]
 mod tests;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BuildContext`")]
-pub use self::BuildContext as Surroundings;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use crate::metric_spec::{Kind, Reading};
 use crate::support::validation::refuse;
@@ -52,16 +52,9 @@ impl Clients {
         vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "spread reconnections over 1min")]
     }
 
-    #[doc(hidden)]
-    pub fn levers(&self) -> Vec<CandidateChange> {
-        self.candidate_changes()
-    }
-
     /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.count == 0, "count", "must be at least 1");
         self.wait.validate().map_err(|error| error.under("wait"))
     }
-
-    forward_check!(pub fn check(&self));
 }

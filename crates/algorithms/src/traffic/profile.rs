@@ -17,7 +17,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::{Rate, Ratio};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::rate_curve::{Curve, Factor, Knot, Term};
 use crate::support::validation::refuse;
@@ -168,8 +168,6 @@ impl Profile {
             Profile::Sum(parts) => check_each("Sum", parts, Profile::validate),
         }
     }
-
-    forward_check!(pub fn check(&self));
 
     pub(super) fn curve(&self) -> Curve {
         let mut curve = Curve::default();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::rate_curve::Clock;
 use super::recordings::{TimeTrace, Works};
@@ -149,8 +149,6 @@ impl Settings for Times {
         }
         Ok(())
     }
-
-    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         !self.repeat

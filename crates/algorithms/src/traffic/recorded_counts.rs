@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::units::Ratio;
 use sim_core::ziggurat::exponential;
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::rate_curve::Slope;
 use super::recordings::CountTrace;
@@ -198,8 +198,6 @@ impl Settings for Counts {
         );
         Ok(())
     }
-
-    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         true

@@ -40,7 +40,6 @@ pub struct Works {
 impl Works {
     /// The number of recorded requests, excluding the skipped ones.
     #[inline]
-    #[doc(hidden)]
     #[expect(clippy::len_without_is_empty, reason = "only the count is needed")]
     pub fn len(&self) -> usize {
         self.service_times.len().max(self.tokens.len()) - self.skipped
@@ -49,7 +48,6 @@ impl Works {
     /// Maps a request's zero-based sequence number to its index in the recording. Returns `None` once the recording has
     /// ended.
     #[inline]
-    #[doc(hidden)]
     pub fn index(&self, sequence: u64) -> Option<u32> {
         let len = self.len() as u64;
         (sequence < len || self.repeats && len > 0).then(|| (sequence % len) as u32)
@@ -61,13 +59,11 @@ impl Works {
     }
 
     /// The service time of the request at `index`.
-    #[doc(hidden)]
     pub fn get(&self, index: usize) -> Option<SimDuration> {
         self.service_times.get(self.skipped + index).copied()
     }
 
     /// The prompt and output token counts of the request at `index`.
-    #[doc(hidden)]
     pub fn tokens(&self, index: usize) -> Option<(u32, u32)> {
         self.tokens.get(self.skipped + index).copied()
     }

@@ -5,7 +5,7 @@ use sim_core::units::{Rate, Ratio};
 use sim_core::{Rng, Seed, SimDuration, Time};
 
 use super::*;
-use crate::spec::Arrivals;
+use crate::traffic::Arrivals;
 
 fn span(text: &str) -> SimDuration {
     text.parse().unwrap()
@@ -209,13 +209,13 @@ fn replay_honours_offset_and_speed() {
     };
     assert_eq!(times(&settings("0s", 100.0), &context, 9), [0.0, 0.681, 0.681, 4.995, 9.0]);
     assert_eq!(times(&settings("681ms", 200.0), &context, 9), [0.0, 0.0, 2.157, 4.1595]);
-    assert_eq!(settings("9s", 100.0).check(&context), Ok(()));
-    assert!(settings("10s", 100.0).check(&context).unwrap_err().starts_with("from: 10s is after"));
+    assert_eq!(settings("9s", 100.0).validate(&context), Ok(()));
+    assert!(settings("10s", 100.0).validate(&context).unwrap_err().to_string().starts_with("from: 10s is after"));
     // Recordings often use Unix timestamps, so their first request can fall after the end of the run. The error then
     // suggests an offset for `from`.
     context.end = Some(Time::ZERO + SimDuration::from_secs(4));
-    assert_eq!(settings("1s", 100.0).check(&context), Ok(()));
-    assert!(settings("5s", 90.0).check(&context).unwrap_err().contains("write `from: \"9s\"`"));
+    assert_eq!(settings("1s", 100.0).validate(&context), Ok(()));
+    assert!(settings("5s", 90.0).validate(&context).unwrap_err().to_string().contains("write `from: \"9s\"`"));
 }
 
 #[test]
@@ -227,7 +227,7 @@ fn repeated_recording_is_scaled_to_the_workload_rate() {
     context.end = Some(Time::ZERO + SimDuration::from_secs(5));
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
     let settings: Times = crate::test_settings::read(text).unwrap();
-    assert_eq!(settings.check(&context), Ok(()));
+    assert_eq!(settings.validate(&context), Ok(()));
     // The recorded gaps are 100, 0 and 300 ms, and their mean is inserted before each repetition. All gaps are then
     // scaled to 2 req/s, so each repetition of the four arrivals takes 2 s.
     let got = times(&settings, &context, 9);
@@ -248,7 +248,7 @@ fn the_documented_profile_examples_parse_to_the_expected_rates() {
             Spike(peak: "400%", at: "4d20h", hold: "30min"),
         ])"#,
     );
-    assert_eq!(profile.check(), Ok(()));
+    assert_eq!(profile.validate(), Ok(()));
     let peak = profile.rate_at(Time::ZERO + span("4d20h"));
     assert!((peak - 1000.0 * 1.6 * 4.0 * (1.0 + 0.15 * libm::cos(TAU * 116.0 / 168.0))).abs() < 1e-6, "{peak}");
     let steps = read(r#"Steps([("0s", "1000/s"), ("5min", "14000/s"), ("20min", "1000/s")])"#);
@@ -285,14 +285,18 @@ fn validation_errors_name_the_invalid_field() {
         ),
         (r#"Shaped(rate: "1/s", by: [Steps([("1s", "2%")])])"#, "by[0][0]: the first step"),
     ] {
-        let error = read(text).check().unwrap_err();
+        let error = read(text).validate().unwrap_err().to_string();
         assert!(error.starts_with(expected), "{text}: {error}");
     }
-    let error = Arrivals::default().check(&BuildContext::default()).unwrap_err();
+    let error = Arrivals::default().validate(&BuildContext::default()).unwrap_err().to_string();
     assert_eq!(error, "rate: required for Poisson arrivals");
     let bursty = Arrivals::Bursty(Bursty { phases: vec![phase(0.0, "1s")] });
     assert!(
-        bursty.check(&context_with(&busy())).unwrap_err().starts_with("phases: at least one phase must have a factor")
+        bursty
+            .validate(&context_with(&busy()))
+            .unwrap_err()
+            .to_string()
+            .starts_with("phases: at least one phase must have a factor")
     );
 }
 
@@ -323,7 +327,7 @@ proptest! {
 
     #[test]
     fn arrival_times_are_monotonic_and_match_the_expected_count(profile in profiles(), seed: u64) {
-        prop_assert_eq!(profile.check(), Ok(()));
+        prop_assert_eq!(profile.validate(), Ok(()));
         let end = Time::ZERO + SimDuration::from_secs(20);
         let expected = profile.rate_mean(Time::ZERO, end) * 20.0;
         let kinds = [

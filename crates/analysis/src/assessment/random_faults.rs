@@ -5,9 +5,8 @@
 
 use gameday_spec::layout::Layout;
 use indexmap::IndexMap;
-use models::chaos::FaultId;
+use models::chaos::{FaultId, VictimKind};
 use models::service::ServiceId;
-use models::spec::VictimKind;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::Verdict;

@@ -29,7 +29,6 @@ pub(crate) type Simulate<'a> = &'a (dyn Fn(&Scenario, &Inputs) -> Option<Evidenc
 
 /// One end of the range of an unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum End {
     /// The most favourable value.
     Best,

@@ -7,7 +7,7 @@ use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::chaos::AROUND;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{Fault, Target};
-use models::spec::Slowdown;
+use models::chaos::Slowdown;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 

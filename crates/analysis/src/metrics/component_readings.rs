@@ -4,10 +4,9 @@
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::component_metrics::{PolicyMeter, ReadingMeter, Sum};
 use gameday_spec::layout::Layout;
-use models::component::ComponentId;
+use models::component::{Component, ComponentId};
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::{Kind, Reading};
-use models::spec::Component;
 use sim_core::Time;
 use sim_core::metric_value::{Better, MetricValue};
 use sim_core::results::{Group, Series};

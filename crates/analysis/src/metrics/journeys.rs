@@ -5,7 +5,8 @@
 
 use gameday_engine::measure::Measure;
 use gameday_spec::schema::Scenario;
-use models::spec::{Funnel, FunnelStep, Visit};
+use models::requests::workload::{Funnel, FunnelStep};
+use models::traffic::Visit;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;
 use sim_core::metric::journey as names;

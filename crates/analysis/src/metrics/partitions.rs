@@ -3,7 +3,7 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::Target;
-use models::spec::{Disruption, Impact};
+use models::chaos::{Disruption, Impact};
 use sim_core::results::Table;
 
 /// One row for each injection of a partition. `None` if there was none.

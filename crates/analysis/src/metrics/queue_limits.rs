@@ -4,7 +4,7 @@
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 use models::world::Gauge;
 use sim_core::SimDuration;
 

@@ -31,7 +31,6 @@ const WORK_PER_SAMPLE: u64 = 8;
 const WORK_PER_REPLICA: u64 = 50;
 
 /// The monitoring of a replication, if its scenario has any.
-#[doc(hidden)]
 pub fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Option<Box<Monitor>> {
     let setup = Setup { scenario: layout.scenario, inputs, seed, prepare: &|_| {}, stop: &AtomicBool::new(false) };
     monitor_with(layout, inputs, seed, setup.prior_control().as_ref())
@@ -48,7 +47,6 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
 }
 
 /// A replication that has ended, possibly early.
-#[doc(hidden)]
 pub struct Finished {
     pub replication: Replication,
     pub(super) pods: Option<PodHistory>,
@@ -224,7 +222,6 @@ fn run_events<O: EventLoop>(
 }
 
 /// The error message for a world that halted because it exceeded the simulator's size limit.
-#[doc(hidden)]
 pub fn overload<O>(scenario: &Scenario, sim: &MonitoredSim<O>) -> String {
     let world = sim.world();
     let backlog = world.most_crowded().and_then(|(service, backlog)| {

@@ -2,7 +2,7 @@
 //! is as healthy as one that had no fault.
 
 use gameday_test_support as support;
-use models::spec::Component;
+use models::component::Component;
 use rayon::prelude::*;
 use sim_core::results::Results;
 

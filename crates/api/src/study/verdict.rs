@@ -1,4 +1,4 @@
-//! Describes the verdict of a sweep or a tuning search.
+//! Describes the verdict of a sweep.
 
 use gameday_analysis::assessment::Assessment;
 use gameday_experiments::study::{Answer, Contrast, Plan, StudyAssessment};

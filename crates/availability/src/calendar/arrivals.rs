@@ -5,8 +5,7 @@ use std::sync::Arc;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::Scenario;
 use models::requests::workload::{ArrivalStream, Source};
-use models::spec::Arrivals;
-use models::traffic::{Arrive, BuildContext, Profile};
+use models::traffic::{Arrivals, Arrive, BuildContext, Profile};
 use sim_core::{Draw, Rate, Rng, Seed, SimDuration, Time};
 
 use super::Calendar;

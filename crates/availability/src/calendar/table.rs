@@ -5,9 +5,8 @@
 
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::{Scenario, Workload};
-use models::scale::{Scale, Scheduled};
-use models::spec::{Arrivals, Autoscaler};
-use models::traffic::{BuildContext, Profile, Shape};
+use models::scale::{Autoscaler, Scale, Scheduled};
+use models::traffic::{Arrivals, BuildContext, Profile, Shape};
 use sim_core::{Rate, Seed, SimDuration, Time};
 
 /// The steps have about this length, unless that needs too few or too many.

@@ -2,8 +2,7 @@
 
 use gameday_spec::schema::{Allowance, Fault, Scenario, Target};
 use gameday_spec::text::{inline, key};
-use models::chaos::{At, Random, Times};
-use models::spec::{ForcedDraw, Schedule};
+use models::chaos::{At, ForcedDraw, Random, Schedule, Times};
 use models::traffic::Profile;
 use sim_core::{Distribution, Rate, Ratio, SimDuration};
 

@@ -4,7 +4,7 @@
 //! then stand for the remaining hours. A copy of the world without traffic shows whether a timer has yet to act.
 
 use models::chaos::Hits;
-use models::spec::SystemStatus;
+use models::cluster::SystemStatus;
 use sim_core::{SimDuration, Time};
 
 use super::{Halt, Reading, Timeline};

@@ -2,7 +2,7 @@
 //! no more calls fail than usual.
 
 use models::chaos::{FaultId, Hits};
-use models::spec::SystemStatus;
+use models::cluster::SystemStatus;
 use serde::{Deserialize, Serialize};
 use sim_core::{SimDuration, Time};
 

@@ -1,11 +1,9 @@
 //! Adds faults, operator actions and steady-state checks to a world, and locates the remote components that they affect.
 
 use gameday_spec::schema::{Fault, SteadyState, Target};
-use models::chaos::{self, BuildContext, SlowResponse};
+use models::chaos::{self, BuildContext, Disruption, Role, SlowResponse};
 use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};
-use models::spec::Disruption;
-use models::spec::Role;
 use models::world::World;
 use sim_core::SimDuration;
 
@@ -18,12 +16,20 @@ impl Assembly<'_> {
         let context = BuildContext { changes, ..self.layout.chaos_context(self.inputs) };
         for (index, (spec, title)) in self.scenario.injections().zip(&self.layout.faults).enumerate().skip(first) {
             // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
-            let mut fault = chaos::Fault::on_schedule(title, spec.what, spec.when.build(&context), &context, self.seed);
+            let mut fault = chaos::Fault::new(title, spec.what, spec.when, &context, self.seed);
             (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
             if fault.schedule.is_per_candidate() {
                 fault.target.count = Some(1);
             }
+            (fault.target_role, fault.from_role) = (role(spec.target), role(spec.from));
+            fault.target_member = spec.target.member.filter(|_| spec.target.is_outside_pods());
+            fault.from_member = spec.from.member.filter(|_| spec.from.is_outside_pods());
+            fault.affects_new_pods = self.scenario.faults.get(index).is_some_and(|fault| fault.new_pods);
             fault.lasts = spec.lasts;
+            if let Some(duration) = spec.random_duration {
+                let rng = self.seed.stream(&format!("fault/{title}/durations"));
+                fault.random_duration = Some((duration.sampler(&self.inputs.recordings), rng));
+            }
             fault.until = spec.until.map(|trigger| trigger.resolve(&context));
             if let Some(Fault { what: Disruption::Slow(slow), whole: true, .. }) = self.scenario.faults.get(index) {
                 fault.disruption = Box::new(SlowResponse::new(*slow));
@@ -36,10 +42,6 @@ impl Assembly<'_> {
                 Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
             });
-            if let Some(duration) = spec.random_duration {
-                let rng = self.seed.stream(&format!("fault/{title}/durations"));
-                world.set_random_duration(id, duration.sampler(&self.inputs.recordings), rng);
-            }
             if let Some(status) = self.scenario.faults.get(index).and_then(|fault| fault.status) {
                 world.set_fault_status(id, status);
             }
@@ -49,20 +51,6 @@ impl Assembly<'_> {
                 if let Some(name) = self.scenario.gitops_service_of(action) {
                     world.set_change_route(id, self.layout.service(&name), action.via.unwrap_or_default());
                 }
-            }
-            if self.scenario.faults.get(index).is_some_and(|fault| fault.new_pods) {
-                world.extend_to_new_pods(id);
-            }
-            let [target, from] = [spec.target, spec.from]
-                .map(|side| Role { member: side.member.filter(|_| !side.is_outside_pods()), shard: side.shard });
-            if [target, from] != [Role::default(); 2] {
-                world.set_roles(id, target, from);
-            }
-            if let Some(member) = spec.target.member.filter(|_| spec.target.is_outside_pods()) {
-                world.set_target_member(id, member);
-            }
-            if let Some(member) = spec.from.member.filter(|_| spec.from.is_outside_pods()) {
-                world.set_sending_member(id, member);
             }
             if let Some(container) = &spec.target.container {
                 world.set_target_container(id, container);
@@ -130,4 +118,9 @@ impl Assembly<'_> {
             share: target.percent.map(|percent| percent.fraction()),
         }
     }
+}
+
+/// The role in a database that one side of a fault asks for.
+fn role(side: &Target) -> Role {
+    Role { member: side.member.filter(|_| !side.is_outside_pods()), shard: side.shard }
 }

@@ -13,9 +13,8 @@ use models::pod::probe::ProbeKind;
 use models::pod::termination::Termination;
 use models::raft::group::GroupSettings;
 use models::requests::plan::SiteId;
-use models::scale::{Scale, ScaleContext, Signal};
+use models::scale::{Autoscaler, Scale, ScaleContext, Signal};
 use models::service::ServiceId;
-use models::spec::Autoscaler;
 use models::world::World;
 use sim_core::{Distribution, Draw, RequestRng, SimDuration};
 

@@ -6,8 +6,7 @@ use gameday_spec::layout::Caller;
 use gameday_spec::schema::{Service, Step};
 use models::component::{BuildContext, ComponentId, DataOwner, Division, Guest};
 use models::requests::plan::{EndpointId, SiteId};
-use models::service::ServiceId;
-use models::spec::Discipline;
+use models::service::{Discipline, ServiceId};
 use models::world::World;
 use sim_core::{Draw, Seed, SimDuration};
 

@@ -127,8 +127,7 @@ impl<'a> Assembly<'a> {
             identity: hash_name(name),
             workers: service.workers,
             queue: service.queue,
-            // `set_discipline` replaces this released form.
-            discipline: Default::default(),
+            discipline: service.discipline.clone(),
             proxy: service.filled_proxy(),
             shedding: service.shedding,
             retry_after: service.retry_after,
@@ -142,7 +141,6 @@ impl<'a> Assembly<'a> {
         let max_weight = service.groups.iter().map(|group| group.weight).max().unwrap_or(1);
         let pool = pool.with_locality(service.routing.locality).with_slow_start(service.routing.slow_start, max_weight);
         assert_eq!(world.add_service(settings, pool), id, "service IDs match the layout");
-        world.set_discipline(id, service.discipline.clone());
         for (name, kind, _) in service.probes() {
             if service.exec_probes.iter().any(|probe| probe == name) {
                 world.set_exec_probe(id, kind);

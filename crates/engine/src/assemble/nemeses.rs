@@ -1,10 +1,7 @@
 //! Adds what watches a run in order to inject faults: nemeses, and triggers on metrics and on the journal.
 
-use std::collections::BTreeSet;
-
 use gameday_spec::live_names;
-use models::chaos::{Awaited, FaultId, Occurrence};
-use models::spec::{LiveSource, Trigger};
+use models::chaos::{FaultId, LiveSource, Trigger, TriggerId};
 use models::world::World;
 
 use super::Assembly;
@@ -25,24 +22,17 @@ impl Assembly<'_> {
 
     pub(super) fn add_listeners(&self, world: &mut World) {
         let context = self.layout.chaos_context(self.inputs);
-        let mut added = BTreeSet::new();
-
-        for trigger in
-            self.scenario.triggers().filter(|trigger| trigger.alert_name().is_some_and(|name| added.insert(name)))
-        {
-            let Awaited::This(Occurrence::Rang(alert)) = trigger.resolve(&context) else {
-                unreachable!("it has an alert")
-            };
+        for (id, trigger) in (0..).map(TriggerId).zip(&context.listened) {
             if let Trigger::Metric(limit) = trigger {
                 let source = self.live_source(&limit.name);
                 let range = live_names::range(limit, source).expect("the limit has been validated");
-                world.await_limit(alert, source, range, limit.window);
+                world.await_limit(id, source, range, limit.window);
                 continue;
             }
 
             let (name, known) = live_names::journal_subjects(&self.layout, trigger).unwrap_or_default();
             let subjects = known.into_iter().filter(|(other, _)| *other == name).map(|(_, subject)| subject);
-            world.await_entry(alert, trigger.clone(), subjects.collect());
+            world.await_entry(id, trigger.clone(), subjects.collect());
         }
     }
 

@@ -4,9 +4,9 @@ use gameday_spec::layout::each_call;
 use gameday_spec::schema::{InjectionSpec, Scenario};
 use models::chaos::Named;
 use models::chaos::operator::{Change, Changes};
+use models::policy::CallPolicy;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
-use models::spec::CallPolicy;
 use sim_core::SimDuration;
 
 use super::Assembly;

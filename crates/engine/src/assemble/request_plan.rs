@@ -2,12 +2,11 @@
 
 use gameday_spec::schema::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
 use models::balance::ServerGroup;
+use models::component::Component;
 use models::outcome::Outcome;
-use models::policy::Timeout;
+use models::policy::{CallPolicy, Timeout};
 use models::requests::plan::{Asks, By, Failover, Plan, SiteId, Step as Compiled, Wanted};
 use models::service::ServiceId;
-use models::spec::CallPolicy;
-use models::spec::Component;
 use sim_core::stats::ensemble::Skill;
 
 use super::Assembly;

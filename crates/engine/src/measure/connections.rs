@@ -22,7 +22,6 @@ pub(super) fn by_service(world: &World) -> ConnectionHistory {
 impl Measure {
     /// The sampling intervals of a service that end after `from` and no later than `to`. There are none if neither the
     /// service nor its callers have connection settings.
-    #[doc(hidden)]
     pub fn connection_samples(&self, service: ServiceId, from: Time, to: Time) -> &[(Time, ConnectionStats)] {
         let samples = self.connections.get(usize::from(service.0)).map_or(&[][..], Vec::as_slice);
         let samples = &samples[samples.partition_point(|(at, _)| *at <= from)..];
@@ -30,7 +29,6 @@ impl Measure {
     }
 
     /// Sums the counters of [the sampling intervals](Self::connection_samples). Gauges have their last value.
-    #[doc(hidden)]
     pub fn connection_stats(&self, service: ServiceId, from: Time, to: Time) -> ConnectionStats {
         let mut sum = ConnectionStats::default();
         self.connection_samples(service, from, to).iter().for_each(|(_, stats)| sum.add(stats));

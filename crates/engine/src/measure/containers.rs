@@ -23,7 +23,6 @@ pub(super) fn by_container(world: &World, now: Time) -> ContainerHistory {
 impl Measure {
     /// The statistics of a container in the intervals that end after `from` and no later than `to`. The main container
     /// has the index 0.
-    #[doc(hidden)]
     pub fn container_stats(&self, service: ServiceId, container: u8, from: Time, to: Time) -> ContainerStats {
         let samples = self.containers.get(&(service, container)).map_or(&[][..], Vec::as_slice);
         let first = samples.partition_point(|(at, _)| *at <= from && from > Time::ZERO);

@@ -21,7 +21,6 @@ pub(super) fn by_service(world: &World) -> CpuHistory {
 
 impl Measure {
     /// The CPU statistics of a service in the intervals that end after `from` and no later than `to`.
-    #[doc(hidden)]
     pub fn cpu_usage(&self, service: ServiceId, from: Time, to: Time) -> CpuUsage {
         let samples = self.cpu.get(usize::from(service.0)).map_or(&[][..], Vec::as_slice);
         let samples = samples[samples.partition_point(|(at, _)| *at <= from)..].iter();

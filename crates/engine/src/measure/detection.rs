@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_spec::layout::{Caller, Layout};
 use gameday_spec::schema::{Fault, SteadyState, Target};
-use models::chaos::{CheckId, Named};
+use models::chaos::{CheckId, Impact, Named, Prerequisite};
 use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
@@ -12,7 +12,6 @@ use models::raft::MemberId;
 use models::requests::workload::WorkloadId;
 use models::self_healing::Affected;
 use models::service::ServiceId;
-use models::spec::{Impact, Prerequisite};
 
 use super::chaos::InjectionRecord;
 use crate::topology::Topology;

@@ -11,36 +11,24 @@
 //! total. Time series count a request in the sampling interval in which it ends. Incident detection counts a slow
 //! request in the interval in which it exceeds its latency threshold (see `slow`).
 
-#[doc(hidden)]
 pub mod causes;
-#[doc(hidden)]
 pub mod chaos;
-#[doc(hidden)]
 pub mod cluster;
-#[doc(hidden)]
 pub mod component_metrics;
 mod connections;
 mod containers;
 mod cpu;
-#[doc(hidden)]
 pub mod demand;
 mod detection;
-#[doc(hidden)]
 pub mod mix_entry;
-#[doc(hidden)]
 pub mod objective;
 mod observer;
-#[doc(hidden)]
 pub mod pipeline;
-#[doc(hidden)]
 pub mod release;
-#[doc(hidden)]
 pub mod slow;
 mod slow_and_open_requests;
-#[doc(hidden)]
 pub mod subject;
 mod tally;
-#[doc(hidden)]
 pub mod windows;
 
 use std::borrow::Cow;
@@ -52,10 +40,9 @@ use models::outcome::Outcome;
 use models::place::RegionId;
 use models::policy::Turn;
 use models::requests::plan::{PolicyId, SiteId};
-use models::requests::workload::WorkloadId;
+use models::requests::workload::{Funnel, WorkloadId};
 use models::self_healing::Recovery;
 use models::service::ServiceId;
-use models::spec::Funnel;
 use models::traffic::Clients;
 use models::world::{Gauge, World};
 use sim_core::sim::Observer;
@@ -72,7 +59,6 @@ use self::objective::Objective;
 use self::pipeline::Pushes;
 use self::release::ReleasesMeter;
 use self::slow::{Outcomes, SlowLog};
-#[doc(hidden)]
 pub use self::tally::Tally;
 use self::windows::Windows;
 
@@ -87,7 +73,6 @@ pub struct Measure {
     /// metric.
     limits: Vec<SimDuration>,
     /// For each workload, its objective and the requests that exceeded its latency threshold.
-    #[doc(hidden)]
     pub slow: Vec<SlowLog>,
     step: SimDuration,
     section_length: SimDuration,
@@ -98,53 +83,34 @@ pub struct Measure {
     stepped: Time,
     /// The client requests of the current sampling interval, indexed by workload, then region.
     cells: Vec<Tally>,
-    #[doc(hidden)]
     pub run: Meter,
-    #[doc(hidden)]
     pub workloads: Vec<Meter>,
-    #[doc(hidden)]
     pub regions: Vec<Meter>,
-    #[doc(hidden)]
     pub services: Vec<ServiceMeter>,
     /// Call counts, indexed by call site.
-    #[doc(hidden)]
     pub sites: Vec<Calls>,
     /// The entries of each workload that has several, by call site.
-    #[doc(hidden)]
     pub mix_entries: BTreeMap<usize, MixEntry>,
-    #[doc(hidden)]
     pub cluster: ClusterMeter,
-    #[doc(hidden)]
     pub windows: Windows,
-    #[doc(hidden)]
     pub releases: ReleasesMeter,
-    #[doc(hidden)]
     pub pushes: Pushes,
-    #[doc(hidden)]
     pub chaos: ChaosMeter,
     /// Component metrics, indexed by component, then metric.
-    #[doc(hidden)]
     pub components: Vec<Vec<ReadingMeter>>,
     /// Shard metrics, indexed by component, then shard, then metric.
-    #[doc(hidden)]
     pub shards: Vec<Vec<Vec<ReadingMeter>>>,
     /// The metrics of each workload's persistently connected clients. Empty for a workload without such clients.
-    #[doc(hidden)]
     pub clients: Vec<Vec<ReadingMeter>>,
     /// The funnel of each workload at each sample since the warm-up. Set when the run ends.
-    #[doc(hidden)]
     pub funnels: Vec<Vec<(Time, Funnel)>>,
     /// Circuit breaker transitions to open, half-open or closed.
-    #[doc(hidden)]
     pub breaker_transitions: Log<(PolicyId, Turn)>,
     /// The meters of the call policies that report metrics.
-    #[doc(hidden)]
     pub policies: BTreeMap<PolicyId, PolicyMeter>,
     /// The root cause data of each completed sampling interval. `current_causes` holds that of the current interval.
-    #[doc(hidden)]
     pub causes: Vec<StepCauses>,
     current_causes: StepCauses,
-    #[doc(hidden)]
     pub onsets: causes::Onsets,
     cpu: cpu::CpuHistory,
     connections: connections::ConnectionHistory,
@@ -155,7 +121,6 @@ pub struct Measure {
 /// The request counts and latencies of a workload, region, service or the whole run, per sampling interval and per
 /// batch (section).
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Meter {
     pub steps: Vec<StepMetrics>,
     pub sections: Vec<Tally>,
@@ -171,7 +136,6 @@ pub struct Meter {
 
 /// The call counts of one call site.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Calls {
     pub begun: u64,
     pub ended: u64,
@@ -180,7 +144,6 @@ pub struct Calls {
 
 /// The request metrics of one sampling interval.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct StepMetrics {
     pub end: Time,
     pub length: SimDuration,
@@ -206,7 +169,6 @@ struct Step {
 
 /// The call statistics and gauges of one service.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct ServiceMeter {
     now: Tally,
     pub slow: SlowLog,
@@ -225,7 +187,6 @@ pub(crate) const GAUGES: [Gauge; 4] = [Gauge::Busy, Gauge::Working, Gauge::Waiti
 
 /// The sampled values of a gauge.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Readings {
     first: Option<(Time, u64)>,
     last: Option<(Time, u64)>,
@@ -440,7 +401,6 @@ impl Measure {
     }
 
     /// The length of the measured period up to `now`.
-    #[doc(hidden)]
     pub fn measured(&self, now: Time) -> SimDuration {
         self.measured_from.map_or(SimDuration::ZERO, |from| now.since(from))
     }

@@ -63,7 +63,6 @@ impl Measure {
     /// Counts the bad client requests in each sampling interval from `first` on. Each pair is (requests that failed
     /// within their workload's latency threshold, requests that exceeded that threshold). Unlike [`Meter::outcomes`],
     /// the counts are known as soon as the interval has ended.
-    #[doc(hidden)]
     pub fn bad_requests(&self, world: &World, thresholds: &[SimDuration], first: usize) -> Vec<(u64, u64)> {
         let steps = &self.run.steps;
         let mut counts: Vec<(u64, u64)> = steps.iter().skip(first).map(|step| (step.failed, 0)).collect();

@@ -15,7 +15,6 @@ const SLOWEST_BY_CHANCE: (f64, u64) = (2.0, 2);
 
 /// Request counts and latencies over a time interval.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Tally {
     pub begun: u64,
     pub(crate) ended: [u64; OUTCOMES],

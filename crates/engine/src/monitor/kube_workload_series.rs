@@ -8,8 +8,7 @@ use gameday_spec::schema::ControllerKind;
 use gameday_spec::series::{ServiceNames, Source};
 use models::cluster::{ReplicaSetObject, WorkloadObject};
 use models::rollout::Rollout;
-use models::scale::Reason;
-use models::spec::Autoscaler;
+use models::scale::{Autoscaler, Reason};
 
 use super::scrape::{STATUSES, Scrape, Subject, status};
 

@@ -9,8 +9,7 @@ use gameday_analysis::metrics::triggers::surges::{self, Surge};
 use gameday_analysis::metrics::triggers::{injection_event, pushes_event, release_event};
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{Scenario, Version};
-use models::chaos::{Named, Times};
-use models::spec::{Schedule, Trigger};
+use models::chaos::{Named, Schedule, Times, Trigger};
 use sim_core::trigger::Event;
 use sim_core::{SimDuration, Time};
 

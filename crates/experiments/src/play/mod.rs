@@ -21,7 +21,6 @@ mod time_seeking;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-#[doc(hidden)]
 pub use exercise::judge;
 use gameday_analysis::Template;
 use gameday_spec::inputs::Inputs;
@@ -122,7 +121,6 @@ impl Session {
     /// # Errors
     ///
     /// Returns the syntax and validation errors of [`load`](gameday_analysis::load).
-    #[doc(hidden)]
     pub fn open_among(source: Source, opened: OpenedFiles) -> Result<Session, Diagnostics> {
         let template = Template::among(source, &opened)?;
         Ok(Session::new(Files::InBrowser(opened), template.source().clone(), template.load(&[])?))
@@ -187,11 +185,6 @@ impl Session {
         }
         self.catch_up(should_yield);
         Ok(())
-    }
-
-    #[doc(hidden)]
-    pub fn obey(&mut self, command: Command, should_yield: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
-        self.apply(command, should_yield)
     }
 
     /// Restarts the simulation from time zero. This is needed after a script error, which leaves an event half

@@ -12,13 +12,11 @@ use super::{Files, Session, fault_offers, judge};
 impl Session {
     /// Responds to a `request` of the page, which has a `command` and the stamps that the page has `seen`. The response
     /// to a command that fails has an `error`.
-    #[doc(hidden)]
     pub fn respond(&mut self, request: &Value, should_yield: &dyn Fn() -> bool) -> Value {
         self.try_respond(request, should_yield).unwrap_or_else(|error| json!({ "error": error.to_string() }))
     }
 
     /// The response that reports `diagnostics`.
-    #[doc(hidden)]
     pub fn refusal(diagnostics: Diagnostics) -> Value {
         json!({ "error": diagnostics.render(false), "diagnostics": diagnostics })
     }

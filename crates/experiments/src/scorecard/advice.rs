@@ -4,7 +4,7 @@
 use gameday_spec::layout::Caller;
 use gameday_spec::schema::{Scenario, Step, split_reference, walk};
 use gameday_spec::text::key;
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 
 use super::goodput::name;
 

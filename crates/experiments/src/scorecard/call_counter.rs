@@ -47,9 +47,7 @@ pub(super) const OBSERVED_DURATION: SimDuration = SimDuration::from_secs(TrialPh
 /// Counts of the calls that started in one phase.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Calls {
-    #[doc(hidden)]
     pub begun: u64,
-    #[doc(hidden)]
     pub ended: u64,
     /// Successful calls, including degraded responses.
     pub(super) succeeded: u64,

@@ -67,7 +67,6 @@ pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
 }
 
 /// The verdict of a run with this `assessment`, whose scorecard has given these `scores`.
-#[doc(hidden)]
 pub fn verdict(loaded: &Loaded, assessment: &Assessment, scores: &[Score]) -> Verdict {
     let score = loaded.scenario.min_resilience_score.map(|least| check(least, Score::overall(scores)));
     assessment.verdict_with_score(score)

@@ -6,10 +6,9 @@ use gameday_spec::layout::{Caller, each_call};
 use gameday_spec::schema::{During, Fault, Scenario, Target};
 use gameday_spec::text::{self, Source};
 use gameday_spec::{Loaded, validate};
-use models::chaos::{At, ExpiredCertificate, Flush, LoseMembers, LoseZone};
+use models::chaos::{At, Disruption, ExpiredCertificate, Flush, LoseMembers, LoseZone, Schedule};
+use models::component::Component;
 use models::service::ServiceId;
-use models::spec::Component;
-use models::spec::{Disruption, Schedule};
 use sim_core::SimDuration;
 use sim_core::order::Order;
 

@@ -20,6 +20,7 @@ mod evaded_faults;
 mod first_round;
 mod goal;
 mod next_nine;
+mod race;
 mod ranking;
 mod release_promotion_check;
 mod report;
@@ -43,7 +44,6 @@ pub use self::candidates::Candidates;
 use self::candidates::State;
 pub(super) use self::checks::{CHECK, fill_check_values};
 use self::criteria::Criteria;
-#[doc(hidden)]
 pub use self::next_nine::{EstimatedDesign, Ladder, next_nine};
 use self::ranking::Ranking;
 pub use self::report::{

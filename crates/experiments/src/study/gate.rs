@@ -12,7 +12,7 @@ use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 use gameday_analysis::metrics;
 use gameday_analysis::metrics::harm::SUBJECT_KIND;
 use gameday_analysis::record::{self, RunRecord};
-use gameday_spec::AsLoaded;
+use gameday_spec::Loaded;
 use gameday_spec::inputs::Inputs;
 use gameday_spec::schema::{Expect, Scenario};
 use serde::Serialize;
@@ -91,7 +91,6 @@ impl Observed {
     }
 
     /// Assesses the `records` of a variant. It has no checks if an earlier release stored them.
-    #[doc(hidden)]
     pub fn of_records(records: Vec<RunRecord>) -> Observed {
         let assessment = assess_stored(records.iter().map(|record| &record.evidence));
         Observed {
@@ -112,14 +111,13 @@ impl Observed {
     ///
     /// If the store cannot be written.
     pub fn simulate(
-        (loaded, point): (&impl AsLoaded, Fingerprint),
+        (loaded, point): (&Loaded, Fingerprint),
         checks: &[Expect],
         replications: u32,
         store: &dyn Store,
         progress: &dyn Progress,
         stop: &AtomicBool,
     ) -> io::Result<Option<Observed>> {
-        let loaded = &*loaded.as_loaded();
         let mut judged = loaded.clone();
         judged.scenario.expect = applicable_with(&loaded.scenario, &loaded.inputs, checks);
         let store = if judged.scenario.expect == loaded.scenario.expect { store } else { &() };
@@ -135,7 +133,6 @@ impl Observed {
 
     /// Takes into account that a stored run of the variant had `verdict` over `size` replications. If it did not pass,
     /// and the fewer replications here do not show that, the variant is inconclusive.
-    #[doc(hidden)]
     pub fn add_sample(&mut self, size: u64, verdict: Verdict) {
         let Some(compared) = &self.assessment else { return };
         if size <= compared.replications().into() || [Verdict::Pass, compared.verdict()].contains(&verdict) {
@@ -149,7 +146,6 @@ impl Observed {
     }
 
     /// The verdict of the checks and the conditions. `None` if an earlier release recorded the variant.
-    #[doc(hidden)]
     pub fn verdict(&self) -> Option<Verdict> {
         Some(sim_core::condition::verdict(&self.checks, self.conditions.as_ref()?))
     }
@@ -274,7 +270,6 @@ pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
 ///
 /// A condition is a regression if it fails only in `other`. Otherwise it makes the comparison inconclusive: a variant
 /// that is as broken as the baseline is no worse, but that is no evidence that it works.
-#[doc(hidden)]
 pub fn conditions<'a>(baseline: &Observed, other: &'a Observed) -> Vec<(&'a Condition, Change)> {
     let is_new = |condition: &Condition| {
         let fails_too = |known: &Condition| known.is_like(condition) && known.verdict == Verdict::Fail;

@@ -1,4 +1,4 @@
-//! Studies: parameter sweeps, paired comparisons, tuning and mitigation search, with confidence intervals.
+//! Studies: parameter sweeps, paired comparisons and mitigation search, with confidence intervals.
 //!
 //! ```text
 //! file, arguments ──▶ definition ──▶ prepare ──▶ plan ──▶ execute ──▶ analyse ──▶ results
@@ -31,7 +31,6 @@ mod sobol;
 mod stored_mean_comparison;
 mod study_assessment;
 mod timelines;
-mod tune;
 mod varied_parameters;
 mod work_sharing;
 
@@ -39,11 +38,9 @@ pub use advise::{
     Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
     Shift, Standing,
 };
-#[doc(hidden)]
 pub use advise::{EstimatedDesign, Ladder, next_nine};
 pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use configurations::Configurations;
-#[doc(hidden)]
 pub use contrast::Contrast;
 pub use definition::{MARGIN, Request, Variant};
 pub use execute::{Finished, Sample, Share, Work};
@@ -54,9 +51,7 @@ pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::Study;
 pub use stored_mean_comparison::Summary;
-#[doc(hidden)]
 pub use study_assessment::{Answer, StudyAssessment};
 pub use timelines::variants;
-pub use tune::{Search, Tuned, tune_and_assess};
 pub use varied_parameters::{Factor, Level, split_outside};
 pub use work_sharing::{Claim, ClaimResult, Record, Store, gather, once};

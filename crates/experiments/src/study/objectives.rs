@@ -98,7 +98,6 @@ impl Limit {
     }
 
     /// Whether replications with these `values` meet the constraint.
-    #[doc(hidden)]
     pub fn is_met(&self, values: &[f64]) -> bool {
         self.excess_over(values) <= 0.0
     }

@@ -79,25 +79,6 @@ impl StudyAssessment {
         StudyAssessment::of_answers(plan, points, results, varies_demands(samples), &answers)
     }
 
-    /// Assesses a search that chose the point `best`, or none.
-    pub(super) fn of_choice(
-        plan: &Plan,
-        samples: &[Vec<Sample>],
-        results: &StudyResults,
-        best: Option<usize>,
-    ) -> StudyAssessment {
-        let points = samples.iter().map(|samples| assessment(samples)).collect();
-        let varies_demands = varies_demands(samples);
-        let answer = match best {
-            None => Answer::NoneAcceptable,
-            Some(best) if varies_demands => Answer::UnequalDemands(best),
-            Some(best) => Answer::Recommended(best),
-        };
-        let assessed =
-            StudyAssessment::of_answers(plan, points, results, varies_demands, std::slice::from_ref(&answer));
-        if varies_demands { StudyAssessment { answer, ..assessed } } else { assessed }
-    }
-
     /// Combines the `answers` of all groups of alternatives. The worst one decides.
     fn of_answers(
         plan: &Plan,

@@ -99,7 +99,6 @@ pub enum ClaimResult<T> {
 
 impl<T> ClaimResult<T> {
     /// Converts the record, if there is one.
-    #[doc(hidden)]
     pub fn map<U>(self, to: impl FnOnce(T) -> U) -> ClaimResult<U> {
         match self {
             ClaimResult::Done(record) => ClaimResult::Done(to(record)),

@@ -3,5 +3,6 @@
 mod play_sessions;
 mod scorecard;
 mod trigger_confirmation;
+mod whole_studies;
 
 use gameday_test_support as support;

@@ -118,7 +118,6 @@ impl Snapshot {
     ///
     /// Two targets that have the same Service are in different clusters, and so are their environments, such as `eu` and
     /// `us`. Targets of one environment can share other objects, but do not stand in for each other.
-    #[doc(hidden)]
     pub fn set_neighbours(&mut self, new: &mut Snapshot, others: &[[Option<Arc<Snapshot>>; 2]]) {
         let documents = [&*self, &*new].map(|side| Documents::from_files(&side.files));
         let offered = [Part::of(self, &documents[0]).offered(), Part::of(new, &documents[1]).offered()];
@@ -150,7 +149,6 @@ impl Snapshot {
 
 impl Comparison<'_> {
     /// Whether the change at `index` removes an object that another target of the cluster has now.
-    #[doc(hidden)]
     pub fn is_moved_to_other_target(&self, index: usize) -> bool {
         let Edit::RestoreDocument(object) = &self.edits[index] else { return false };
         let (kind, name) = provided(object);

@@ -9,7 +9,6 @@ use crate::yaml::{Node, write};
 
 impl Comparison<'_> {
     /// Whether two texts differ only in the names of objects or Compose services that have been renamed.
-    #[doc(hidden)]
     pub fn is_same_text(&self, old: &str, new: &str) -> bool {
         let is_separator = |letter: char| letter.is_whitespace() || ",;:()".contains(letter);
         let [old, new] = [old, new].map(|text| Vec::from_iter(text.split(is_separator)));
@@ -17,7 +16,6 @@ impl Comparison<'_> {
     }
 
     /// Whether the value at `new` is in the same object and field as the one at `old` was.
-    #[doc(hidden)]
     pub fn is_same_field(&self, old: &Location, new: &Location) -> bool {
         self.paired_documents().any(|[before, after]| {
             let Some(new_path) = path_to(after, new) else { return false };

@@ -8,7 +8,6 @@ use crate::summary::Position;
 
 impl Target {
     /// The changes since the `old` version to keys such as Flux's `interval`.
-    #[doc(hidden)]
     pub fn changes_without_effect(&self, old: &Target) -> Vec<Change> {
         let (before, _) = old.settings_without_effect();
         let (after, declaring_file) = self.settings_without_effect();

@@ -9,14 +9,12 @@ use crate::layout::Snapshot;
 
 impl Snapshot {
     /// Whether Helm has rendered a part of this version.
-    #[doc(hidden)]
     pub fn has_chart(&self) -> bool {
         self.imported.inputs.has_chart
     }
 
     /// Records the values that differ in `again`, which is a second rendering of the same files. Returns whether there
     /// are any.
-    #[doc(hidden)]
     pub fn find_generated_values(&mut self, again: &Snapshot) -> bool {
         let [first, second] = [&*self, again].map(|snapshot| Documents::from_files(&snapshot.files));
         let mut generated = BTreeMap::new();

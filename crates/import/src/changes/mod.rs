@@ -62,16 +62,13 @@ pub struct Change {
     pub bears_on_resilience: bool,
     /// A checksum that distinguishes changes whose values are hidden or shortened in `before` and `after`. No output
     /// may depend on it, because a reader could use it to test guesses of a password.
-    #[doc(hidden)]
     #[serde(skip)]
     pub checksum: Option<u16>,
     /// A checksum of new content that the results may show, such as a script. The id of the change includes it.
-    #[doc(hidden)]
     #[serde(skip)]
     pub public_checksum: u64,
     /// The old and the new value of a field that holds no secret, such as an image. A review shows them in place of
     /// `before` and `after`, from which the id of the change derives.
-    #[doc(hidden)]
     #[serde(skip)]
     pub public_values: Option<[Option<String>; 2]>,
     /// The names of the settings that the change touches. No output may show them.
@@ -81,7 +78,6 @@ pub struct Change {
 
 impl Change {
     /// Adds `content` to the checksum.
-    #[doc(hidden)]
     pub fn with_content(self, content: &[u8]) -> Change {
         let bytes = content.iter().filter(|byte| **byte != b'\r');
         let hash = bytes.fold(self.checksum.map_or(0, u64::from), |hash, byte| mix(hash ^ u64::from(*byte)));

@@ -17,7 +17,6 @@ type Settings<'a> = BTreeSet<(Vec<&'a str>, &'a str)>;
 
 impl Change {
     /// Whether `pattern` matches the path of the change, or a name in it. `*` stands for any text, and case is ignored.
-    #[doc(hidden)]
     pub fn matches(&self, pattern: &str) -> bool {
         let pattern = pattern.to_lowercase();
         let of_path = self.field.split(['.', '[', ']']).chain([self.field.as_str()]);

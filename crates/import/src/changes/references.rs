@@ -278,7 +278,6 @@ fn has_value(node: &Node, wanted: &str) -> bool {
 
 impl Comparison<'_> {
     /// Whether the workload `caller` had an address of `callee` in the old version, which was not taken for a call.
-    #[doc(hidden)]
     pub fn had_unused_address(&self, caller: &str, callee: &str) -> bool {
         let system = &self.base.imported.system;
         let Some(workload) = system.workload(caller) else { return false };
@@ -293,7 +292,6 @@ impl Comparison<'_> {
 
     /// Whether the change removes or alters something that other targets can refer to, or has a new reference that the
     /// target itself does not resolve.
-    #[doc(hidden)]
     pub fn may_affect_other_targets(&self) -> bool {
         let parts = [Part::of(self.base, &self.old_documents), Part::of(self.head, &self.documents)];
         let [old, new] = parts.each_ref().map(|part| References::of(part, &[]).unresolved);
@@ -315,7 +313,6 @@ impl Comparison<'_> {
     }
 
     /// Whether the field at `location` names an object that another target of the cluster has.
-    #[doc(hidden)]
     pub fn names_object_of_other_target(&self, location: &Location) -> bool {
         let neighbours = Part::beside(self.head, &self.neighbours[1]);
         self.documents.0.iter().any(|(_, object)| {
@@ -332,7 +329,6 @@ impl Comparison<'_> {
 
     /// A message for each broken reference or address, with the indices of the changes that break it, and any new
     /// custom resource that may create its target.
-    #[doc(hidden)]
     pub fn broken_references(&self) -> Vec<(String, Vec<usize>, Option<String>)> {
         let before = Part::of(self.base, &self.old_documents);
         let old = References::of(&before, &Part::beside(self.base, &self.neighbours[0]));

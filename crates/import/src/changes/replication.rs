@@ -36,7 +36,6 @@ fn counts(snapshot: &Snapshot, documents: &Documents) -> Counts {
 
 impl Comparison<'_> {
     /// A description of each count that the new version lowers, with the indices of the changes that set it.
-    #[doc(hidden)]
     pub fn lowered_replication(&self) -> Vec<(String, Vec<usize>)> {
         let old = counts(self.base, &self.old_documents);
 

@@ -79,13 +79,11 @@ impl Omission {
     }
 
     /// Whether this is a reference to an object that the files lack, but that the cluster may have.
-    #[doc(hidden)]
     pub fn may_exist_elsewhere(&self) -> bool {
         matches!(self.missing, Some(Missing::Object | Missing::Host | Missing::Pods))
     }
 
     /// Whether the field has an address in the cluster that matches no Service in the files.
-    #[doc(hidden)]
     pub fn names_unknown_host(&self) -> bool {
         self.missing == Some(Missing::Host)
     }
@@ -108,7 +106,6 @@ impl Omission {
 
 impl Omission {
     /// The object, field, value and reason, without the location.
-    #[doc(hidden)]
     pub fn message(&self) -> String {
         let mut message = [self.kind.as_str(), &self.name].join(" ").trim().to_owned();
         for (before, part, after) in

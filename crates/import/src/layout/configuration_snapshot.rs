@@ -99,7 +99,6 @@ impl Snapshot {
 
     /// The canonical paths of the files on which this version depends. A YAML file or a script that was only searched for
     /// addresses is not among them, because it may deploy something itself.
-    #[doc(hidden)]
     pub fn read_files(&self) -> BTreeSet<PathBuf> {
         let may_deploy = |name: &&String| {
             !name.contains("compose") && [".yaml", ".yml", ".sh", ".tf"].iter().any(|ending| name.ends_with(ending))
@@ -110,13 +109,11 @@ impl Snapshot {
     }
 
     /// The settings that decide what is deployed, but without which this version was rendered.
-    #[doc(hidden)]
     pub fn missing_settings(&self) -> Vec<&str> {
         self.imported.missing_settings()
     }
 
     /// A file in the imported folder that describes a deployment in an unsupported format, such as Terraform.
-    #[doc(hidden)]
     pub fn other_deployment(&self) -> Option<&str> {
         let unsupported = self.imported.inputs.skipped.iter().filter(|own| own.kind == SkipKind::Unsupported);
         let endings = [".tf", ".jsonnet", ".nomad", ".json"];
@@ -124,7 +121,6 @@ impl Snapshot {
     }
 
     /// The settings that differ in `other` and decide what is deployed, but that neither rendering follows.
-    #[doc(hidden)]
     pub fn unfollowed_changes<'a>(&'a self, other: &'a Snapshot) -> BTreeSet<&'a str> {
         let [own, theirs] = [self, other].map(|side| &side.imported.inputs.unfollowed);
         let differs = |setting: &&Unfollowed| !own.contains(setting) || !theirs.contains(setting);
@@ -132,20 +128,17 @@ impl Snapshot {
     }
 
     /// The image of the workload `name`, without its tag.
-    #[doc(hidden)]
     pub fn program(&self, name: &str) -> Option<&str> {
         let workload = self.imported.system.workload(name)?;
         Some(crate::system::name_and_tag(&workload.image).0).filter(|image| !image.is_empty())
     }
 
     /// Whether the service `name` is a data store that is known only from its address.
-    #[doc(hidden)]
     pub fn is_external_store(&self, name: &str) -> bool {
         self.imported.system.external_stores.values().any(|store| store.name == name)
     }
 
     /// Whether the service `name` is a data store whose operator may stop its pods more carefully than the simulation.
-    #[doc(hidden)]
     pub fn has_unmodelled_operator(&self, name: &str) -> bool {
         self.imported.system.workload(name).is_some_and(|workload| workload.has_unmodelled_operator())
     }

@@ -55,7 +55,6 @@ impl Snapshot {
     }
 
     /// Records where the deployer of `target`, of which this is the snapshot, applies it.
-    #[doc(hidden)]
     pub fn set_destination(&mut self, target: &Target) {
         let values = |keys: &[&str]| {
             let settings = self.imported.inputs.unfollowed.iter();

@@ -139,7 +139,6 @@ impl Release {
 }
 
 /// An argument of Helm's `--set` without its value, as in `image.tag=VALUE`. A malformed one is hidden as a whole.
-#[doc(hidden)]
 pub fn redacted_assignment(assignment: &str) -> String {
     let (key, value) = assignment.split_once('=').unwrap_or_default();
     let is_key = key.chars().all(|letter| letter.is_ascii_alphanumeric() || r"._-/\[]".contains(letter));

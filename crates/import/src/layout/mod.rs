@@ -42,7 +42,6 @@ mod project_ranking;
 mod project_selection;
 mod remedies;
 mod source_map;
-#[doc(hidden)]
 pub mod targets;
 mod temporary_folder;
 
@@ -67,7 +66,6 @@ use crate::{Draft, File, FileSystem, ImportError, Omission, Options, System, yam
 const MAX_REASONS: usize = 10;
 
 /// Why a file with the actions of a template engine is not read.
-#[doc(hidden)]
 pub const IS_TEMPLATE: &str = "it is a template; render it and import the output";
 
 /// Something to import.

@@ -12,7 +12,6 @@ const ASIDE: &str = "SealedSecret ExternalSecret ClusterExternalSecret PushSecre
 impl System {
     /// Whether `omission` may bear on resilience. An unknown annotation may on a pod, a Service or a route, where it
     /// configures a sidecar or a proxy, but not on the workload itself.
-    #[doc(hidden)]
     pub fn bears_on_resilience(&self, omission: &Omission) -> bool {
         let is_of_workload = self.workload(&omission.name).is_some_and(|workload| workload.kind == omission.kind);
         let is_aside = is_of_workload && omission.field.starts_with("metadata.annotations")

@@ -1,7 +1,7 @@
 //! Writes the call steps of a calibrated scenario, keeping the base scenario's policies and routing for each callee.
 
 use gameday_spec::schema::Step;
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 
 use super::Writer;
 use super::ron::{Item, group, has_comment, is_open, quoted};

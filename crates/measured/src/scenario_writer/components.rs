@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use gameday_spec::schema::{Step, walk};
-use models::spec::Component;
+use models::component::Component;
 
 use super::Writer;
 use super::patch::Patch;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use models::spec::Arrivals;
+use models::traffic::Arrivals;
 use sim_core::Keys;
 use telemetry::traces::{DatabaseAction, Protocol, StoreKind};
 

@@ -20,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use config::Config;
 pub use matchers::Matchers;
-#[doc(hidden)]
 pub use redact::extract;
 use sim_core::{SimDuration, Time};
 

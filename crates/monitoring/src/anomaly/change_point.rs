@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Welford;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -39,8 +39,6 @@ impl Settings for ChangePoint {
             Err(SettingsError::at("slack", format_args!("must be greater than 0, or random noise accumulates")))
         }
     }
-
-    forward_check!();
 
     fn training(&self) -> SimDuration {
         self.window

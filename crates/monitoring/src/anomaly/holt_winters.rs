@@ -10,7 +10,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::mean;
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
@@ -47,8 +47,6 @@ impl Settings for HoltWinters {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn training(&self) -> SimDuration {
         self.season * 2

@@ -45,14 +45,9 @@ strategies! {
 
 /// The settings of an anomaly detector.
 pub trait Settings {
-    /// Validates the settings, and returns an error as text.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    /// Validates the settings.
     fn validate(&self) -> Result<(), SettingsError> {
-        self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
+        Ok(())
     }
 
     /// How long the detector must observe a series before it can fire. Defaults to zero.

@@ -81,9 +81,4 @@ impl Anomalies {
         }
         self.alerts.len() > before
     }
-
-    #[doc(hidden)]
-    pub fn look(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
-        self.evaluate(now, store, settings)
-    }
 }

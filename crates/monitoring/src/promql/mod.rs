@@ -215,6 +215,3 @@ impl Query {
 pub(crate) fn format_number(value: f64) -> String {
     if value.is_infinite() { format!("{}Inf", if value > 0.0 { '+' } else { '-' }) } else { value.to_string() }
 }
-
-#[doc(hidden)]
-pub use self::ParseError as Refusal;

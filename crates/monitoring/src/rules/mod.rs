@@ -323,11 +323,6 @@ impl Rules {
         let rules = self.groups.iter().flat_map(|group| &group.rules);
         rules.filter_map(|rule| Some((&*rule.name, rule.last_error.as_deref()?)))
     }
-
-    #[doc(hidden)]
-    pub fn troubles(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.errors()
-    }
 }
 
 fn within_limit(count: usize, limit: Option<usize>) -> Result<(), EvaluationError> {

@@ -13,7 +13,7 @@ pub use collector::{Collector, Tail, Trace};
 pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 /// Distributed tracing: which requests are sampled.
 ///
@@ -49,8 +49,6 @@ impl Tracing {
         self.tail.iter().try_for_each(|tail| tail.validate().map_err(|error| error.under("tail")))
     }
 
-    forward_check!(pub fn check(&self));
-
     /// Whether head sampling records this trace. The decision uses the lower 64 bits of the trace ID.
     pub fn begins(&self, trace: u128) -> bool {
         const ALL: u64 = 1 << 63;
@@ -69,7 +67,7 @@ mod tests {
         let tracing = Tracing { head: Ratio::ONE, tail: Some(tail) };
         let error = tracing.validate().unwrap_err();
         assert_eq!((error.path(), error.message()), ("tail.policies[1]", "must be at most 100%"));
-        assert_eq!(tracing.check().unwrap_err(), "tail: policies[1]: must be at most 100%");
+        assert_eq!(tracing.validate().unwrap_err().to_string(), "tail: policies[1]: must be at most 100%");
     }
 
     #[test]

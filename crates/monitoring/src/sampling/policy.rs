@@ -11,7 +11,7 @@ use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::rng::hash_words;
-use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check, strategies};
+use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, strategies};
 
 use super::Trace;
 
@@ -31,14 +31,9 @@ strategies! {
 
 /// The settings of a tail sampling policy.
 pub trait Settings {
-    /// Validates the settings, and returns an error as text.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    /// Validates the settings.
     fn validate(&self) -> Result<(), SettingsError> {
-        self.check().map_err(|message| SettingsError::new(format_args!("{message}")))
+        Ok(())
     }
 
     /// Builds the policy. The settings have been validated.
@@ -98,8 +93,6 @@ impl Settings for Share {
     fn validate(&self) -> Result<(), SettingsError> {
         if self.0 <= Ratio::ONE { Ok(()) } else { Err(SettingsError::new(format_args!("must be at most 100%"))) }
     }
-
-    forward_check!();
 
     fn build(&self) -> Box<dyn Decide> {
         Box::new(*self)

@@ -202,11 +202,6 @@ impl Store {
         self.symbols.label_strings(labels)
     }
 
-    #[doc(hidden)]
-    pub fn words(&self, labels: &Labels) -> BTreeMap<String, String> {
-        self.label_strings(labels)
-    }
-
     pub(crate) fn label_strings_of(&self, identity: Identity) -> BTreeMap<String, String> {
         self.label_strings(&self.symbols.labels(identity))
     }

@@ -12,7 +12,6 @@
 //! the results with and without it.
 
 mod added_backends;
-#[doc(hidden)]
 pub mod audit;
 mod case;
 mod change_ids;
@@ -122,13 +121,11 @@ impl Proposal {
 
     /// Lists the changes between two imported versions without simulating them. It is for objects that have no workload,
     /// or no traffic.
-    #[doc(hidden)]
     pub fn review_without_drills(&self) -> Review {
         verdict::conclude(self.case(&Default::default()).review_without_drills(), self)
     }
 
     /// Whether the two versions give different scenarios, apart from the settings that those do not model.
-    #[doc(hidden)]
     pub fn has_modelled_change(&self) -> bool {
         let [old, new] = [&self.base, &self.head].map(|side| {
             let mut scenario = side.version().ok()?.scenario;

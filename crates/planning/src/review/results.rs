@@ -85,7 +85,6 @@ pub enum FileStatus {
 
 impl ChangedFile {
     /// A file with this `status`.
-    #[doc(hidden)]
     pub fn new(file: String, status: FileStatus) -> ChangedFile {
         ChangedFile { file, status, lines: Vec::new() }
     }

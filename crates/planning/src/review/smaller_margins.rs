@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::{Scenario, Service, split_reference};
 use import::layout::Snapshot;
+use models::policy::CallPolicy;
 use models::rollout::Rollout;
-use models::spec::CallPolicy;
 use sim_core::{Bytes, Cores, SimDuration};
 
 use super::shared_conditions::Candidate;

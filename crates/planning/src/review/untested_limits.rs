@@ -8,8 +8,8 @@ use gameday_spec::layout::each_call;
 use gameday_spec::schema::{Scenario, Service, Step, split_reference, walk};
 use gameday_spec::text;
 use gameday_syntax::tree::Item;
+use models::policy::CallPolicy;
 use models::rollout::Rollout;
-use models::spec::CallPolicy;
 use sim_core::Bytes;
 
 use super::shared_conditions::Candidate;

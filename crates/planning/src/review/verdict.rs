@@ -128,14 +128,12 @@ impl Review {
     }
 
     /// Adds a reason why the review may have missed a regression.
-    #[doc(hidden)]
     pub fn add_doubt(&mut self, doubt: String) {
         self.doubts.push(doubt);
         self.decide();
     }
 
     /// Adds a mistake for which no single change is known to be responsible.
-    #[doc(hidden)]
     pub fn add_mistake(&mut self, message: String) {
         self.mistakes.push(Mistake::new(None, message, Vec::new()));
         self.decide();
@@ -143,7 +141,6 @@ impl Review {
 
     /// Adds the `changes` to the deployer of `target` that no rendering shows, and a mistake for each of its `broken`
     /// dependencies. A change that several targets share is listed once.
-    #[doc(hidden)]
     pub fn add_deployer_changes(
         &mut self,
         target: &str,
@@ -176,7 +173,6 @@ impl Review {
     }
 
     /// Adds the review of the target `name`. With `is_one_of_many`, its drills and sentences name it.
-    #[doc(hidden)]
     pub fn add_target(&mut self, (name, description): (&str, &str), mut other: Review, is_one_of_many: bool) {
         let offset = self.changes.len();
         let lists = other.findings.iter_mut().map(|own| &mut own.changes);

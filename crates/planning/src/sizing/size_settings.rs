@@ -2,8 +2,7 @@
 
 use gameday_spec::schema::{Scenario, Service};
 use gameday_spec::text::key;
-use models::scale::hpa;
-use models::spec::Autoscaler;
+use models::scale::{Autoscaler, hpa};
 
 use crate::bottleneck::RELIEF;
 use crate::results::Change;

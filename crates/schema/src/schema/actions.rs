@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use models::chaos::Named;
+use models::chaos::operator::OperatorAction;
+use models::chaos::{Named, Schedule, Trigger};
 use models::gitops::ChangeRoute;
-use models::spec::OperatorAction;
-use models::spec::{Schedule, Trigger};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;

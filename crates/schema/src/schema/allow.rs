@@ -28,7 +28,6 @@ pub enum Allowance {
 
 impl Allowance {
     /// Splits the text of an [`Allowance::Harm`] into its subject, if it has one, and the identifier of the harm.
-    #[doc(hidden)]
     pub fn split(text: &str) -> (Option<&str>, &str) {
         text.rsplit_once('.').map_or((None, text), |(subject, harm)| (Some(subject), harm))
     }

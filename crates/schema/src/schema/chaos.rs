@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use models::chaos::operator::Act;
-use models::chaos::{Named, Settings};
+use models::chaos::{Disruption, MemberChoice, Named, Schedule, Settings, Trigger};
 use models::schedule::Labels;
-use models::spec::{Disruption, MemberChoice, Schedule, Trigger};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Distribution, Ratio, SimDuration};

@@ -22,19 +22,6 @@ pub struct ConnectionUse<'a> {
     pub client: &'a ClientConnections,
 }
 
-impl<'a> ConnectionUse<'a> {
-    /// For the released form of a scenario, which lists its connections itself.
-    #[doc(hidden)]
-    pub fn new(
-        path: String,
-        (caller, is_workload): (&'a str, bool),
-        to: &'a str,
-        client: &'a ClientConnections,
-    ) -> Self {
-        ConnectionUse { path, caller, is_workload, to, client }
-    }
-}
-
 impl Scenario {
     /// The name of each connection pool that has `keeps_former_primary: true`, and that of the service it connects to.
     pub fn pools_that_keep_former_primary(&self) -> impl Iterator<Item = (&String, &str)> {

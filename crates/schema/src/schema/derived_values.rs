@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use models::api::ApiSettings;
-use models::component::{Division, Reading};
+use models::component::{Division, MessageBroker, Reading};
 use models::pod::probe::{ProbeKind, ProbeSettings};
 use models::requests::tokens::Tokens;
-use models::spec::Autoscaler;
-use models::spec::{Discipline, MessageBroker, Visit};
+use models::scale::Autoscaler;
+use models::service::Discipline;
+use models::traffic::Visit;
 use sim_core::{Cores, SimDuration};
 
 use super::{
@@ -404,7 +405,7 @@ impl Service {
 impl Workload {
     /// Whether the `Load` action can scale this workload's traffic.
     pub fn takes_load(&self) -> bool {
-        self.users.is_none() && self.clients.is_none() && !matches!(self.arrivals, models::spec::Arrivals::Times(_))
+        self.users.is_none() && self.clients.is_none() && !matches!(self.arrivals, models::traffic::Arrivals::Times(_))
     }
 
     /// The endpoints that the workload calls, each with its weight.

@@ -1,9 +1,8 @@
 //! Pairs the sources of an autoscaler with the signals that it reads through them.
 
-use models::scale::Signal;
 use models::scale::hpa::Metric;
-use models::spec::Autoscaler;
-pub use models::spec::{CountedMessages, MetricFallback, MetricSource};
+use models::scale::{Autoscaler, Signal};
+pub use models::scale::{CountedMessages, MetricFallback, MetricSource};
 
 use super::Service;
 use crate::text::key;

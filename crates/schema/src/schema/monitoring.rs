@@ -72,7 +72,6 @@ pub struct Monitoring {
 
 impl Monitoring {
     /// Checks an interval of scrapes or evaluations in a run of `duration`. The error states the requirement.
-    #[doc(hidden)]
     pub fn check_interval(interval: SimDuration, duration: SimDuration) -> Result<(), String> {
         if interval < SimDuration::from_secs(1) {
             Err(format!("must be at least 1s, found {interval}"))
@@ -192,7 +191,6 @@ impl Slo {
 
     /// Generates the SLO's rule file as the simulation evaluates it. It uses the `slo_*` series, which `mappings` and
     /// `http_metrics` do not affect. A latency SLO counts only responses with status 200 or 400.
-    #[doc(hidden)]
     pub fn simulated_rules(&self, name: &str) -> String {
         self.rules_on(name, "slo", ",code=~\"200|400\"")
     }

@@ -1,8 +1,8 @@
 //! Schema of `pipelines`: CI/CD pipelines, the teams that push changes and the jobs that deliver them.
 
 use indexmap::IndexMap;
+use models::chaos::Schedule;
 use models::pipeline::{Concurrency, Job};
-use models::spec::Schedule;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Distribution;

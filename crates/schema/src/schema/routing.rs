@@ -2,7 +2,7 @@
 //! requests while its service is scaled to zero.
 
 use models::balance::{Balancer, Locality, Proxy, SlowStart};
-use models::spec::Autoscaler;
+use models::scale::Autoscaler;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::Distribution;

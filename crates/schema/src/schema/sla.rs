@@ -1,7 +1,6 @@
 //! The service level agreement of a dependency, and the fault that stands for it.
 
-use models::chaos::{Errors, Random};
-use models::spec::{Disruption, Schedule};
+use models::chaos::{Disruption, Errors, Random, Schedule};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SimDuration};

@@ -2,7 +2,7 @@
 
 use models::balance::{Balancer, PassiveHealth, SmoothWeightedRoundRobin};
 use models::outcome::{ErrorClass, Outcome};
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;

@@ -21,7 +21,6 @@ pub struct Unknown {
 
 impl Unknown {
     /// An unknown that gameday derives from a guess.
-    #[doc(hidden)]
     pub fn new(range: UnknownRange, basis: String, measure: String) -> Unknown {
         Unknown { range, basis: Some(basis), measure: Some(measure) }
     }

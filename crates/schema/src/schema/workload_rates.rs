@@ -1,6 +1,6 @@
 //! The request rates of a workload that are known without a simulation.
 
-use models::spec::Arrivals;
+use models::traffic::Arrivals;
 use sim_core::{SimDuration, Time};
 
 use super::Workload;

@@ -15,19 +15,16 @@ mod write;
 mod tests;
 
 pub use gameday_syntax::codes::Code;
-#[doc(hidden)]
 pub use gameday_syntax::composition::Library;
 pub use gameday_syntax::diagnostic::{Diagnostic, Diagnostics, Problem};
 pub use gameday_syntax::document::Document;
 pub use gameday_syntax::guess::Guess;
 pub use gameday_syntax::outline::{Member, Outline};
 pub use gameday_syntax::path::key;
-#[doc(hidden)]
 pub use gameday_syntax::path::outside_quotes;
 pub use gameday_syntax::path::{Path, Segment};
 pub(crate) use gameday_syntax::set::overridden_path;
 pub use gameday_syntax::source::{SIZE_MAX, Source};
-#[doc(hidden)]
 pub use gameday_syntax::suggest::Suggestion;
 pub use gameday_syntax::suggest::{closest, did_you_mean};
 pub use gameday_syntax::tree::GUESS;

@@ -49,7 +49,6 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
 
 /// Reads one of gameday's own types from `source`. It compiles to much less code than [`parse`], but supports only the
 /// types that `dyn_deserialize` does.
-#[doc(hidden)]
 pub fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     parse_with(source, dyn_deserialize::from_ron)
 }

@@ -21,7 +21,6 @@ pub fn write<T: Serialize>(name: &str, value: &T) -> String {
 }
 
 /// Formats a strategy for use in an override: on one line, and without the fields that have their default value.
-#[doc(hidden)]
 pub fn inline<T: Serialize + DeserializeOwned + PartialEq>(strategy: &T) -> String {
     let whole = styled(strategy, PrettyConfig::new().struct_names(false).compact_structs(true).compact_arrays(true));
     let outline = Outline::parse(&whole).expect("what is written can be read");

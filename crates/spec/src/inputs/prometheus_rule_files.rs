@@ -74,10 +74,3 @@ pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
     found.order_by(Ord::cmp);
     found
 }
-
-/// Extracts the Prometheus rules from a file that mixes them with other Kubernetes objects, which may include Secrets.
-/// Returns the rules as a plain rule file. Returns `None` if `content` is not such a mixed file.
-pub fn rules_only(content: &[u8]) -> Option<String> {
-    let text = sim_core::text::decode(content.to_vec()).ok()?;
-    rules::has_other_objects(&text).then(|| rules::extract(&text))
-}

@@ -1,8 +1,11 @@
 //! Finds, reads and compiles the scripts of a scenario.
 
+use models::chaos::Schedule;
+use models::policy::CallPolicy;
 use models::rollout::analysis::Check;
+use models::scale::Autoscaler;
 use models::script::Script;
-use models::spec::{Autoscaler, CallPolicy, Discipline, Schedule};
+use models::service::Discipline;
 use scripting::Text;
 
 use super::{FileUse, Inputs};
@@ -25,13 +28,6 @@ impl Inputs {
             };
             script.attach(|| scripting::compile(&script, text.map_err(String::from)?));
         }
-    }
-}
-
-/// Gives the compiled scripts of `original` to `copy`, which was read from its text.
-pub fn share_scripts(original: &Scenario, copy: &Scenario) {
-    for (original, copy) in scripts(original).iter().zip(scripts(copy)) {
-        copy.attach_from(original);
     }
 }
 

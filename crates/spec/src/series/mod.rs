@@ -25,7 +25,6 @@ use self::labels::Label;
 pub use self::names::{ServiceNames, label_name, node_name};
 pub use self::queried_series::{Demand, Output};
 pub use self::sample_labelling::Labeller;
-use crate::AsScenario;
 use crate::layout::Layout;
 use crate::schema::{Scenario, SeriesMapping};
 
@@ -67,11 +66,7 @@ pub enum Part {
 
 impl Exports {
     /// Lists the metrics that a scenario can export. The scenario need not have passed validation.
-    pub fn of(scenario: &impl AsScenario) -> Exports {
-        Exports::of_internal(&scenario.as_scenario())
-    }
-
-    fn of_internal(scenario: &Scenario) -> Exports {
+    pub fn of(scenario: &Scenario) -> Exports {
         let mappings = scenario.monitoring.as_ref().map(|monitoring| monitoring.mappings.clone()).unwrap_or_default();
         let services = ServiceNames::all(&Layout::of(scenario));
         let services_by_name = selector_matchability::services_by_name(&services);

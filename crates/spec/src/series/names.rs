@@ -1,7 +1,7 @@
 //! The names of services, pods and nodes in the labels of series.
 
 use models::pod::container::{ContainerKind, ContainerUsage};
-use models::spec::Autoscaler;
+use models::scale::Autoscaler;
 use sim_core::rng::hash_name;
 
 use super::catalogue::Need;

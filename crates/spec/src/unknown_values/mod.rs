@@ -3,8 +3,7 @@
 mod step_changes;
 
 use gameday_syntax::tree::Item;
-use models::component::Lock;
-use models::spec::Component;
+use models::component::{Component, Lock};
 use sim_core::dist::Distribution;
 use sim_core::{Bytes, Cores, SimDuration};
 

@@ -2,7 +2,8 @@
 
 use models::chaos::Named;
 use models::chaos::operator::Set;
-use models::spec::{Autoscaler, CallPolicy};
+use models::policy::CallPolicy;
+use models::scale::Autoscaler;
 
 use super::{Check, validate};
 use crate::layout::each_call;

@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use indexmap::IndexSet;
-use models::spec::OnError;
+use models::traffic::OnError;
 use sim_core::{Distribution, SimDuration};
 
 use super::dependency_cycles::{Endpoint, calls};

@@ -1,7 +1,6 @@
 //! Validates components (caches, queues, databases, pools and so on), and the steps, faults and actions that use them.
 
-use models::component::Use;
-use models::spec::Component;
+use models::component::{Component, Use};
 
 use super::Check;
 use crate::schema::{Scenario, Service, Step, Usage, split_reference, walk};

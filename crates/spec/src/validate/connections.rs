@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use models::balance::Balancer;
+use models::component::Component;
 use models::connection::{ClientConnections, NameResolution};
+use models::policy::CallPolicy;
 use models::rollout::Rollout;
-use models::spec::CallPolicy;
-use models::spec::Component;
 use sim_core::{Distribution, SimDuration};
 
 use super::Check;

@@ -1,10 +1,10 @@
 //! Validates sidecars and init containers, and the fault targets and HPA metrics that refer to containers.
 
+use models::chaos::{Disruption, Prerequisite};
 use models::pod::container::{CONTAINERS_MAX, ContainerKind};
 use models::pod::probe::ProbeKind;
+use models::scale::Hpa;
 use models::scale::hpa::measure::Resource;
-use models::spec::Hpa;
-use models::spec::{Disruption, Prerequisite};
 use sim_core::{Bytes, Cores, Ratio};
 
 use super::Check;

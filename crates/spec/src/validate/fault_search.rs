@@ -1,6 +1,6 @@
 //! Validates the `search` section: its fault kinds, targets and parameter ranges.
 
-use models::spec::Disruption;
+use models::chaos::Disruption;
 use sim_core::SimDuration;
 
 use super::Check;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use models::chaos::Replaced;
-use models::spec::MemberChoice;
+use models::chaos::{MemberChoice, Replaced};
 use sim_core::Ratio;
 
 use super::Check;

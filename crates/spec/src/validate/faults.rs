@@ -1,7 +1,6 @@
 //! Validates faults and operator actions (their schedules, triggers and kinds of target) and steady-state checks.
 
-use models::chaos::Hits;
-use models::spec::{Disruption, MemberChoice, Prerequisite, Schedule};
+use models::chaos::{Disruption, Hits, MemberChoice, Prerequisite, Schedule};
 use sim_core::{Ratio, SimDuration};
 
 use super::Check;

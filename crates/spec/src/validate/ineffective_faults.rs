@@ -3,11 +3,10 @@
 //! These warnings come from static checks of the scenario. Faults that matched no target at run time are reported after
 //! the run.
 
-use models::chaos::Hits;
+use models::chaos::{Disruption, Hits, Impact, Prerequisite, Properties, ReplicationReach};
+use models::component::Component;
+use models::policy::CallPolicy;
 use models::requests::attribution::Kind;
-use models::spec::CallPolicy;
-use models::spec::Component;
-use models::spec::{Disruption, Impact, Prerequisite, Properties, ReplicationReach};
 use sim_core::Distribution;
 
 use super::late_heartbeats::{NO_FAILOVER, may_cause_failover, may_expel_consumers, worst_impacts};

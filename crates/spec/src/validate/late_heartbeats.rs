@@ -1,6 +1,7 @@
 //! Says when loss or delay could make real heartbeats time out that only a cut stops in the simulation.
 
-use models::spec::{Component, Disruption, Impact};
+use models::chaos::{Disruption, Impact};
+use models::component::Component;
 use sim_core::SimDuration;
 
 use super::gaps::KnownGap;

@@ -1,7 +1,6 @@
 //! Finds the workloads whose peak comes after the end of the run, so that the run does not test it.
 
-use models::spec::Arrivals;
-use models::traffic::{Counts, Profile, Shape, Times};
+use models::traffic::{Arrivals, Counts, Profile, Shape, Times};
 use sim_core::{SimDuration, Time};
 
 use crate::inputs::Inputs;

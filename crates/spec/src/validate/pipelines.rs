@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use indexmap::IndexMap;
+use models::chaos::Schedule;
 use models::pipeline::Graph;
-use models::spec::Schedule;
 
 use super::Check;
 use crate::schema::{Pipeline, Team};

@@ -3,8 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use models::chaos::Hits;
-use models::spec::Schedule;
+use models::chaos::{Hits, Schedule};
 
 use super::{calibration_caveats, ineffective_faults};
 use crate::inputs::Inputs;

@@ -10,8 +10,8 @@
 //! The recommended interval has a margin. An analysis that needs 20 requests and expects 20 stalls about half of the
 //! time, so the recommendation expects about 39.
 
+use models::policy::CallPolicy;
 use models::rollout::analysis::Demand;
-use models::spec::CallPolicy;
 use sim_core::SimDuration;
 
 use super::Check;

@@ -1,7 +1,6 @@
 //! Validates autoscalers: their limits, and that the metrics, signals and history files which they use exist.
 
-use models::scale::{History, Need, Signal};
-use models::spec::Autoscaler;
+use models::scale::{Autoscaler, History, Need, Signal};
 use sim_core::{Cores, SimDuration};
 
 use super::{Check, REPLICAS_MAX};

@@ -1,6 +1,6 @@
 //! Validates services: replicas, groups, workers, load balancing and the reachability of endpoint steps.
 
-use models::spec::Autoscaler;
+use models::scale::Autoscaler;
 
 use super::{Check, REPLICAS_MAX};
 use crate::schema::{Group, Service, Step, walk};
@@ -17,7 +17,7 @@ impl Check<'_> {
             let help = "write `workers: None` for no limit";
             self.advise(Code::InvalidValue, path, "`workers` must be at least 1", help);
         }
-        if service.discipline == (models::spec::Discipline::Sharing { cores: 0 }) {
+        if service.discipline == (models::service::Discipline::Sharing { cores: 0 }) {
             self.invalid(&format!("{path}.discipline"), "`cores` must be at least 1");
         }
         if let Some(order) = service.discipline.order() {
@@ -31,7 +31,7 @@ impl Check<'_> {
         }
         if service.cores == Some(0) {
             self.invalid(&format!("{path}.cores"), "`cores` must be at least 1");
-        } else if service.cores.is_some() && matches!(service.discipline, models::spec::Discipline::Sharing { .. }) {
+        } else if service.cores.is_some() && matches!(service.discipline, models::service::Discipline::Sharing { .. }) {
             self.invalid(&format!("{path}.cores"), "set either `cores` or `discipline: Sharing(cores: …)`, not both");
         }
         self.model(&format!("{path}.statuses"), service.statuses.validate());

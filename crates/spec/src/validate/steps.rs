@@ -2,8 +2,7 @@
 
 use models::balance::{Balancer, ServerGroup};
 use models::outcome::{ErrorClass, Outcome};
-use models::policy::Bundle;
-use models::spec::CallPolicy;
+use models::policy::{Bundle, CallPolicy};
 
 use super::Check;
 use crate::bundles;

@@ -1,7 +1,7 @@
 //! Validates trigger dependencies: faults and actions must not wait for each other in a cycle, and each release must be
 //! started exactly once, unless a pipeline deploys it.
 
-use models::spec::{Schedule, Trigger};
+use models::chaos::{Schedule, Trigger};
 
 use super::Check;
 use crate::schema::Release;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use models::spec::{CallPolicy, LiveSource, MetricLimit, Schedule, Trigger};
+use models::chaos::{LiveSource, MetricLimit, Schedule, Trigger};
+use models::policy::CallPolicy;
 use sim_core::{Ratio, SimDuration};
 
 use super::Check;

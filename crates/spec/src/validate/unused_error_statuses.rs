@@ -1,7 +1,7 @@
 //! Warns about configured error statuses that no policy or health check uses.
 
 use models::outcome::ErrorClass;
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 
 use crate::layout::each_call;
 use crate::schema::{Scenario, Step, walk};

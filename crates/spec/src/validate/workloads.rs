@@ -1,8 +1,8 @@
 //! Validates workloads: their origin, target endpoints, arrival process, keys and token counts.
 
 use indexmap::IndexMap;
-use models::spec::{Arrivals, CallPolicy, Visit};
-use models::traffic::{Phase, Profile};
+use models::policy::CallPolicy;
+use models::traffic::{Arrivals, Phase, Profile, Visit};
 
 use super::Check;
 use crate::schema::Workload;

@@ -12,7 +12,6 @@ impl Source {
     /// # Errors
     ///
     /// The first syntax error of either scenario.
-    #[doc(hidden)]
     pub fn extension(&self, path: &str, changed: &str, comment: &str) -> Result<String, Diagnostics> {
         let [base, changed] = [Item::parse(self)?, Item::parse(&Source::new("", changed))?];
         let mut file = Item::group("Scenario", '(', vec![Item::string(path).named("extends")]);

@@ -143,7 +143,6 @@ impl Mistake {
 }
 
 /// Composition, for the other crates of gameday.
-#[doc(hidden)]
 impl Source {
     /// This scenario as one flat text. It extends files relative to `folder`, or entries of `built_in`. A source that has
     /// none of the [`FIELDS`], or a syntax error, is returned as it is.

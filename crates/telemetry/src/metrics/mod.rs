@@ -89,7 +89,6 @@ pub struct CpuUsage {
 
 impl Metrics {
     /// Whether series with this metric name could be used, given suitable labels.
-    #[doc(hidden)]
     pub fn may_use(name: &str) -> bool {
         classify::may_use(name)
     }

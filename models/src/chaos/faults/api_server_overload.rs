@@ -10,11 +10,10 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::latency::all;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Prerequisite, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings, check_share};
 use crate::world::World;
 
 /// API server overload: an agent on each node repeatedly lists pods.
@@ -42,8 +41,6 @@ impl Settings for GreedyAgents {
         refuse!(self.every == SimDuration::ZERO, "every", "must be longer than 0s");
         check_share("nodes", self.nodes)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -7,8 +7,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::spec::Properties;
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Properties, Settings};
 use crate::world::World;
 
 /// Starts a release, named by its service and version, as in `Deploy("shop v2")`.

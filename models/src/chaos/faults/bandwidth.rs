@@ -11,11 +11,10 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Bytes, SettingsError, SimDuration, forward_check};
+use sim_core::{Bytes, SettingsError, SimDuration};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::world::World;
 
 /// Bandwidth limit: messages share a rate-limited link with a finite buffer.
@@ -48,7 +47,6 @@ fn buffer_default() -> Bytes {
 
 impl Bandwidth {
     /// The time that the link takes to transmit `bytes`.
-    #[doc(hidden)]
     pub fn time_for(&self, bytes: Bytes) -> SimDuration {
         SimDuration::from_secs_f64(bytes.count() as f64 / self.per_second.count() as f64)
     }
@@ -64,8 +62,6 @@ impl Settings for Bandwidth {
         refuse!(self.message.count() == 0, "message", "must be greater than 0");
         Ok(())
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

@@ -6,12 +6,11 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor, check_share};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings, check_factor, check_share};
 use crate::requests::attribution::Kind;
 use crate::service::Effect;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Brownout: a service is slow and fails intermittently.
@@ -35,8 +34,6 @@ impl Settings for BrownOut {
         check_factor(self.slow).map_err(|error| error.under("slow"))?;
         check_share("errors", self.errors)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -7,8 +7,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, NodeLoss, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, NodeLoss, Properties, Settings};
 use crate::world::World;
 
 /// Capacity loss: the target nodes fail, and no replacements are available in their zones or pool.

@@ -12,12 +12,11 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings};
 use crate::consensus::MemberFault;
 use crate::service::Effect;
-use crate::spec::{Impact, Prerequisite, Properties};
 use crate::world::World;
 
 /// Clock skew: the target's clocks are offset, drift, or both.
@@ -54,8 +53,6 @@ impl Settings for ClockSkew {
             false => Err(SettingsError::new(format_args!("`offset` or `drift` must be greater than 0"))),
         }
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -9,11 +9,10 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings, Slowdown, check_share};
 use crate::service::Effect;
-use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
 
 /// The stress leaves at least this fraction of the CPU, because the scheduler starves no thread completely.
@@ -40,8 +39,6 @@ impl Settings for CpuStress {
     fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::world::World;
 
 /// Container kill: the target pods' processes exit immediately and are restarted in place. With `lasts`, the restart

@@ -5,8 +5,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Replaced, Settings};
 use crate::world::World;
 
 /// Pod deletion: the target pods terminate gracefully and are replaced.

@@ -9,8 +9,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Prerequisite, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings};
 use crate::world::World;
 
 /// Closes all connections to the target pods: those of persistent clients, pools, `upstreams` and `connection`.

@@ -7,13 +7,12 @@ use std::ops::RangeInclusive;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, forward_check};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings, Slowdown, check_factor};
 use crate::consensus::MemberFault;
 use crate::service::Effect;
-use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
 
 /// Slow disks: I/O waits (`Sleep` steps) take longer by this factor, as in `DiskStress(10.0)`.
@@ -30,8 +29,6 @@ impl Settings for DiskStress {
     fn validate(&self) -> Result<(), SettingsError> {
         check_factor(self.0)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -10,13 +10,12 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use super::latency::all;
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings, check_share};
 use crate::requests::attribution::Kind;
-use crate::spec::{Impact, Prerequisite, Properties};
 use crate::world::World;
 
 /// DNS failure: new calls fail because the service name does not resolve.
@@ -40,8 +39,6 @@ impl Settings for DnsFailure {
     fn validate(&self) -> Result<(), SettingsError> {
         check_share("share", self.share)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Calls

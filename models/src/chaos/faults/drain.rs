@@ -5,11 +5,12 @@
 use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, forward_check};
 
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, ReplaceNodes, Settings, TaintNodes};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{
+    Build, BuildContext, Disrupt, Hits, Impact, Injection, Properties, ReplaceNodes, Settings, TaintNodes,
+};
 use crate::world::World;
 
 /// Node drain: cordons the target nodes and evicts their pods, subject to PodDisruptionBudgets.
@@ -71,8 +72,6 @@ impl Settings for DrainFault {
             (None, None) => Ok(()),
         }
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Nodes

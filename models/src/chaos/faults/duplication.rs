@@ -11,11 +11,12 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Prerequisite, Properties, ReplicationReach};
+use crate::chaos::{
+    Disrupt, Hits, Impact, Injection, Prerequisite, Properties, ReplicationReach, Settings, check_share,
+};
 use crate::world::World;
 
 /// Request duplication: this percentage of requests is delivered twice, as in `Duplication("10%")`.
@@ -29,8 +30,6 @@ impl Settings for Duplication {
     fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

@@ -8,13 +8,12 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings, check_share};
 use crate::requests::attribution::Kind;
 use crate::service::Effect;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Error injection: this percentage of responses are errors, as in `Errors("20%")`.
@@ -26,8 +25,6 @@ impl Settings for Errors {
     fn validate(&self) -> Result<(), SettingsError> {
         check_share("", self.0)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

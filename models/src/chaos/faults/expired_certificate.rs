@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, ReplicationReach, Settings};
 use crate::requests::attribution::Kind;
-use crate::spec::{Impact, Prerequisite, Properties, ReplicationReach};
 use crate::world::World;
 
 /// Expired certificate: new calls to the target are refused until the fault ends.

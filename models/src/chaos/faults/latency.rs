@@ -10,11 +10,13 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Distribution, Ratio, Recordings, Sampler, SettingsError, forward_check};
+use sim_core::{Distribution, Ratio, Recordings, Sampler, SettingsError};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Properties, ReplicationReach, Slowdown};
+use crate::chaos::{
+    Build, BuildContext, Disrupt, Hits, Impact, Injection, Properties, ReplicationReach, Settings, Slowdown,
+    check_share,
+};
 use crate::world::World;
 
 /// Network latency injection: delays messages to the target.
@@ -42,8 +44,6 @@ impl Settings for Latency {
         self.delay.validate().map_err(|error| error.under("delay"))?;
         check_share("share", self.share)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

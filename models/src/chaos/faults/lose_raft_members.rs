@@ -9,9 +9,8 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::consensus::MemberFault;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Loss of Raft members of the control plane, or of the target's `component`, leader first. One member fails unless the

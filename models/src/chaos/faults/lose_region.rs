@@ -6,8 +6,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, NodeLoss, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, NodeLoss, Properties, Settings};
 use crate::world::World;
 
 /// Region outage: all nodes in a region fail. One region fails unless the target gives a count or percentage.

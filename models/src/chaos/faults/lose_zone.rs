@@ -6,8 +6,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, NodeLoss, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, NodeLoss, Properties, Settings};
 use crate::world::World;
 
 /// Zone outage: all nodes in a zone fail. One zone fails unless the target gives a count or percentage.

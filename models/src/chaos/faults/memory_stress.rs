@@ -10,9 +10,8 @@ use serde::{Deserialize, Serialize};
 use sim_core::Bytes;
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Replaced, Settings};
 use crate::service::Effect;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Memory stress: another process takes this much memory in each target pod, as in `MemoryStress("300MiB")`.

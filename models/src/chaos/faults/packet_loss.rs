@@ -7,11 +7,10 @@ use std::ops::RangeInclusive;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Properties, ReplicationReach};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, ReplicationReach, Settings, check_share};
 use crate::world::World;
 
 /// Packet loss: messages to the target are lost and retransmitted.
@@ -35,8 +34,6 @@ impl Settings for Loss {
             share => check_share("share", share),
         }
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

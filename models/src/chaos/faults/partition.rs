@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Properties, ReplicationReach};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, ReplicationReach, Settings};
 use crate::world::World;
 
 /// Network partition: blocks all messages between the source and the target.

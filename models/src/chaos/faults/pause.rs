@@ -12,10 +12,9 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::consensus::MemberFault;
 use crate::service::Effect;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Process pause: suspends the target pods or Raft members until the fault ends.

@@ -6,11 +6,10 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::spec::{Impact, Properties, ReplicationReach};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, ReplicationReach, Settings, check_share};
 use crate::world::World;
 
 /// Message reordering: delays a percentage of messages, so that later ones overtake them.
@@ -31,8 +30,6 @@ impl Settings for Reordering {
         refuse!(self.gap == SimDuration::ZERO, "gap", "must be longer than 0s");
         check_share("share", self.share)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Messages

@@ -10,6 +10,7 @@ use gameday_algorithms::place::NodeId;
 use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
@@ -37,8 +38,8 @@ impl Default for ReplaceNodes {
 }
 
 impl Settings for ReplaceNodes {
-    fn check(&self) -> Result<(), String> {
-        if self.surge == 0 { Err("surge: must be at least 1".to_owned()) } else { Ok(()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.surge == 0 { Err(SettingsError::at("surge", format_args!("must be at least 1"))) } else { Ok(()) }
     }
 
     fn hits(&self) -> Hits {

@@ -5,13 +5,12 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, forward_check};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::requests::attribution::Kind;
 use crate::service::Effect;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// The scripted result of one response.
@@ -50,8 +49,6 @@ impl Settings for Script {
             false => Err(SettingsError::at("answers", format_args!("must contain at least one Fail"))),
         }
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

@@ -6,12 +6,11 @@ use std::ops::RangeInclusive;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, forward_check};
 
-use crate::chaos::{Disrupt, Hits, Injection, Settings, check_factor};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings, Slowdown, check_factor};
 use crate::service::Effect;
-use crate::spec::{Impact, Prerequisite, Properties, Slowdown};
 use crate::world::World;
 
 /// Slowdown: CPU work (`Work` steps) takes longer by this factor, as in `Slow(5.0)`. With `whole: true` in the fault,
@@ -28,8 +27,6 @@ impl Settings for Slow {
     fn validate(&self) -> Result<(), SettingsError> {
         check_factor(self.0)
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Pods

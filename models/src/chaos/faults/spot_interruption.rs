@@ -5,8 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
-use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::spec::{Impact, NodeLoss, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, NodeLoss, Properties, Replaced, Settings};
 use crate::world::World;
 
 /// Spot interruption: reclaims the target nodes after this notice period, as in `Reclaim("2min")`.

@@ -3,6 +3,7 @@
 use gameday_algorithms::schedule::{Effect, Taint};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::SettingsError;
 use sim_core::sim::Cx;
 
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
@@ -24,8 +25,8 @@ pub struct TaintNodes {
 }
 
 impl Settings for TaintNodes {
-    fn check(&self) -> Result<(), String> {
-        if self.key.is_empty() { Err("key: must not be empty".to_owned()) } else { Ok(()) }
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.key.is_empty() { Err(SettingsError::at("key", format_args!("must not be empty"))) } else { Ok(()) }
     }
 
     fn hits(&self) -> Hits {

@@ -53,7 +53,7 @@ impl World {
         let in_role = if has_sender { self.pods_in_role(id, &target) } else { Some(Vec::new()) };
         let mut selection = Selection { now: cx.now, named, in_role, chance: fault.schedule.chance(), rng };
 
-        let choice = self.chaos.member_choices.get(&id).copied();
+        let choice = self.chaos.faults[id].target_member;
         let mut injection = Injection {
             id: InjectionId(self.chaos.injections),
             fault: id,
@@ -68,7 +68,7 @@ impl World {
             hosting_zones: Vec::new(),
             pools: Vec::new(),
             effects: Vec::new(),
-            affects_new_pods: named.is_none() && self.chaos.on_new_pods.contains(&id),
+            affects_new_pods: named.is_none() && self.chaos.faults[id].affects_new_pods,
             began: cx.now,
             lasts,
             ends: lasts.map_or(Time::MAX, |duration| cx.now + duration),

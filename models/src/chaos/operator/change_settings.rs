@@ -18,13 +18,12 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use super::Act;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Impact, Injection, Named, Properties, Settings};
 use crate::cluster::Source;
 use crate::service::Shedding;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Configuration push: changes settings at run time, everywhere at once or in stages.
@@ -112,8 +111,6 @@ impl Settings for Set {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::spec::Properties;
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Properties, Settings};
 use crate::world::World;
 
 /// Ends all active injections of the named fault, as in `End("Crash shop")`.

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::spec::Properties;
+use crate::chaos::{Disrupt, Hits, Injection, Properties, Replaced, Settings};
 use crate::world::World;
 
 /// Adds the taint `node.kubernetes.io/out-of-service` to the target nodes that are down. Their pods are evicted, and

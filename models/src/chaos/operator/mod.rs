@@ -30,9 +30,9 @@ pub use scale::Scale;
 pub use scale_traffic::Load;
 pub use stop_raft_member::Stop;
 
-use super::{DeletePods, Deploy, Drain, Settings};
 #[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::chaos::OperatorAction;
+pub use self::kinds::OperatorAction;
+use super::{DeletePods, Deploy, Drain, Settings};
 
 /// The settings of an operator action: [`Settings`], plus its label and whether it needs the control plane.
 ///
@@ -61,8 +61,3 @@ impl Act for Deploy {
         Some(self.0.clone())
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `OperatorAction`")]
-#[allow(clippy::disallowed_types, reason = "the released path")]
-pub use self::OperatorAction as Deed;

@@ -10,12 +10,11 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Rate, SettingsError, forward_check};
+use sim_core::{Rate, SettingsError};
 
 use super::Act;
 use crate::chaos::network_rules::Disturbance;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings, Target};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Impact, Injection, Named, Properties, Settings, Target};
 use crate::world::World;
 
 /// Rate-limits a workload and rejects the excess requests.
@@ -37,8 +36,6 @@ impl Settings for Throttle {
         refuse!(self.to.as_per_second() < 1.0, "to", "must be at least 1/s");
         Ok(())
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

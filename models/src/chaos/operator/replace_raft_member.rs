@@ -6,11 +6,10 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::Act;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::world::World;
 
 /// Replaces Raft members of the control plane, or of the target's `component`, lost members first. One member is
@@ -37,8 +36,6 @@ impl Settings for Replace {
         refuse!(self.boot < BOOT_MIN, "boot", "must be at least {BOOT_MIN}, found {}", self.boot);
         Ok(())
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Seats

@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Impact, Injection, Named, Properties, Settings};
 use crate::world::World;
 
 /// Restores the named database from a backup, as in `Restore("accounts")`.

@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Impact, Injection, Named, Properties, Settings};
 use crate::world::World;
 
 /// Manual scaling: sets a service's replica count.

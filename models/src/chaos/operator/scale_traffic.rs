@@ -13,11 +13,10 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use super::Act;
-use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::spec::{Impact, Properties};
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Impact, Injection, Named, Properties, Settings};
 use crate::world::World;
 
 /// Scales a workload's traffic up or down.
@@ -43,8 +42,6 @@ impl Settings for Load {
         refuse!(self.to.fraction() > 100.0, "to", "must be at most 10000%; for more load, change the workload's rate");
         Ok(())
     }
-
-    forward_check!();
 
     fn hits(&self) -> Hits {
         Hits::Named

@@ -10,9 +10,8 @@ use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Properties, Settings};
 use crate::consensus::MemberFault;
-use crate::spec::{Impact, Properties};
 use crate::world::World;
 
 /// Gracefully stops Raft members of the control plane, or of the target's `component`, leader first. One member stops

@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
-use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::spec::{Impact, Prerequisite, Properties};
+use crate::chaos::{Disrupt, Hits, Impact, Injection, Prerequisite, Properties, Settings};
 use crate::world::World;
 
 /// Moves the leadership of a database away from the target pods, as in

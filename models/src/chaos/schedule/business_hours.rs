@@ -6,7 +6,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, exponential};
 
@@ -94,8 +94,6 @@ impl Settings for BusinessHours {
         );
         Ok(())
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn is_random(&self) -> bool {
         true

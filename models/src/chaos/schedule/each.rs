@@ -6,7 +6,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, exponential};
 use crate::chaos::{Build, BuildContext};
@@ -28,8 +28,6 @@ impl Settings for Each {
         refuse!(self.mean <= duration / 10_000, "mean", "must be longer than a ten-thousandth of the run");
         Ok(())
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn is_random(&self) -> bool {
         true

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, check_within_run};
 
@@ -31,8 +31,6 @@ impl Settings for Every {
         check_window("interval", self.interval, self.first(), self.until)?;
         check_within_run("from", self.first(), duration)
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn interval(&self) -> Option<SimDuration> {
         Some(self.interval)

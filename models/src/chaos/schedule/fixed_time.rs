@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, check_within_run};
 
@@ -15,8 +15,6 @@ impl Settings for At {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_within_run("", self.0, duration)
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 }
 
 impl Recur for At {

@@ -3,7 +3,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, check_within_run};
 
@@ -23,8 +23,6 @@ impl Settings for Times {
         }
         self.0.iter().try_for_each(|at| check_within_run("", *at, duration))
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 }
 
 impl Recur for Times {

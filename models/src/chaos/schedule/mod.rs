@@ -46,7 +46,6 @@ pub trait Recur: DynClone {
     }
 
     /// The probability that `occurred` is called for this occurrence, if chance decides that.
-    #[doc(hidden)]
     fn chance_of_reacting(&self, _occurrence: &Occurrence) -> Option<f64> {
         None
     }
@@ -58,13 +57,11 @@ pub trait Recur: DynClone {
     }
 
     /// Whether the rate depends on the number of possible victims. `strikes` then decides about each due injection.
-    #[doc(hidden)]
     fn is_per_candidate(&self) -> bool {
         false
     }
 
     /// Whether the injection that is due takes place, given the number of possible victims. It is called before `next`.
-    #[doc(hidden)]
     fn strikes(&mut self, _candidates: usize, _rng: &mut Rng) -> bool {
         true
     }
@@ -74,13 +71,8 @@ dyn_clone::clone_trait_object!(Recur);
 
 /// The settings of a schedule: they validate themselves and build a [`Recur`].
 pub trait Settings: Build<dyn Recur> {
-    /// Validates the settings for a run of length `duration`, and returns any error as `field: message`.
-    fn check(&self, duration: SimDuration) -> Result<(), String>;
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check(duration))
-    }
+    /// Validates the settings for a run of length `duration`.
+    fn validate(&self, duration: SimDuration) -> Result<(), SettingsError>;
 
     /// Returns the mean interval between injections, for a recurring time-based schedule.
     fn interval(&self) -> Option<SimDuration> {
@@ -88,19 +80,12 @@ pub trait Settings: Build<dyn Recur> {
     }
 
     /// Returns whether chance decides when or whether the fault is injected. A verdict then needs many injections.
-    #[doc(hidden)]
     fn is_random(&self) -> bool {
         false
     }
 
     /// Returns the nemesis that injects the fault, if this schedule is one.
-    #[doc(hidden)]
     fn nemesis(&self) -> Option<&dyn gameday_algorithms::nemesis::Settings> {
-        None
-    }
-
-    /// Returns the trigger of the released form of an event-based schedule. gameday calls [`Schedule::trigger`].
-    fn trigger(&self) -> Option<&crate::chaos::Trigger> {
         None
     }
 }

@@ -5,7 +5,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, check_within_run};
 
@@ -42,8 +42,6 @@ impl Settings for Monkey {
         check_window("every", self.every, self.first(), self.until)?;
         check_within_run("from", self.first(), duration)
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn is_random(&self) -> bool {
         self.level < 1.0

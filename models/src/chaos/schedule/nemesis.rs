@@ -8,7 +8,7 @@ use gameday_algorithms::scripted;
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::{Build, BuildContext, Recur, Settings, Times};
 use crate::chaos::trigger::Trigger;
@@ -63,7 +63,6 @@ impl nemesis::Settings for ScriptedSchedule {
 }
 
 // The settings of a nemesis as a schedule. A doc comment would replace their description in the reference.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(transparent)]
 pub struct NemesisSchedule<S>(pub S);
@@ -73,8 +72,6 @@ impl<S: nemesis::Settings> Settings for NemesisSchedule<S> {
         refuse!(self.0.period() == SimDuration::ZERO, "period", "must be longer than 0s");
         self.0.validate()
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn nemesis(&self) -> Option<&dyn nemesis::Settings> {
         Some(&self.0)
@@ -93,7 +90,7 @@ impl<S> Build<dyn Recur> for NemesisSchedule<S> {
 pub struct By(pub String);
 
 impl Settings for By {
-    fn check(&self, _: SimDuration) -> Result<(), String> {
+    fn validate(&self, _: SimDuration) -> Result<(), SettingsError> {
         Ok(())
     }
 }

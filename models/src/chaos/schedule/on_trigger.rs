@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, Rng, SettingsError, SimDuration, Time};
 
 use super::{Build, BuildContext, Recur, Settings, check_within_run};
 use crate::chaos::trigger::{Awaited, Occurrence, Trigger};
@@ -38,8 +38,6 @@ impl Settings for On {
             _ => check_within_run("after", self.after, duration),
         }
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn is_random(&self) -> bool {
         self.chance.is_some_and(|chance| chance.fraction() < 1.0)

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rng, SettingsError, SimDuration, Time};
 
 use super::{Recur, Settings, before, check_window, check_within_run, exponential};
 
@@ -25,8 +25,6 @@ impl Settings for Random {
         check_window("mean", self.mean, self.from, self.until)?;
         check_within_run("from", self.from, duration)
     }
-
-    forward_check!(fn check(&self, duration: SimDuration));
 
     fn is_random(&self) -> bool {
         true

@@ -32,7 +32,6 @@ impl Probing {
 
 impl World {
     /// The successful probes of main containers that have been skipped up to `now`.
-    #[doc(hidden)]
     pub fn slept_probes(&self, now: Time) -> SleptProbes {
         let mut counts = self.cluster.slept_probes.clone();
         for pod in self.cluster.pods.iter() {

@@ -7,7 +7,7 @@ use gameday_algorithms::stateful::{Claim, VolumeClaim, VolumeScope, Wait};
 use sim_core::sim::Cx;
 
 use crate::cluster::Cluster;
-use crate::world::{Subsystem, World};
+use crate::world::{Event, World};
 
 impl Cluster {
     /// Returns a pod's scheduling class (its requests and placement constraints): the class `base`, restricted to the
@@ -58,7 +58,7 @@ impl Cluster {
             _ => cx.now + volume.attach_time(),
         };
         self.unschedule_pod(cx, pod);
-        self.pods[pod].timer = Some(cx.at(until, Subsystem::Volume.timer(pod.word())));
+        self.pods[pod].timer = Some(cx.at(until, Event::AttachVolume(pod)));
     }
 
     /// Continues starting a pod once its volume has been detached from the old node, or attached to the new one.

@@ -31,12 +31,12 @@ pub use settings::{FILLED_MAX, Size};
 use sim_core::{Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
 pub use state_machine::{Coalesce, Found, Store, WokenWaiter};
 
+pub use self::settings::Cache;
 use self::settings::{COALESCED, EVICTED, HIT_RATIO, INVALIDATE, STALE, TIMEOUT, UNWRITTEN, WRITE, WRITES_LOST};
 use self::warming::{WARMING_TIMER, Warming};
 use super::hosting::CacheServers;
 use super::timer::Timer;
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
-pub use crate::released::brokers_and_caches::Cache;
 use crate::requests::attribution::Mechanism;
 
 #[derive(Clone)]
@@ -122,7 +122,7 @@ impl Caches {
         let owner = self.owner(env, replica);
         let now = env.now;
         if !self.stores.contains_key(&owner) {
-            let mut store = Store::of(&self.settings);
+            let mut store = Store::new(&self.settings);
             if self.to_preload.get_mut(&owner).is_some_and(std::mem::take) {
                 self.preload(now, &mut store);
             } else {
@@ -485,13 +485,3 @@ impl ComponentModel for Caches {
         }
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `EntryState`")]
-pub use self::EntryState as Says;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `IncomingEntry`")]
-pub use self::IncomingEntry as Comes;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `WokenWaiter`")]
-pub use self::WokenWaiter as Told;

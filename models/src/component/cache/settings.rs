@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, Distribution, SettingsError, SimDuration, forward_check, metric};
+use sim_core::{Bytes, Distribution, SettingsError, SimDuration, metric};
 
 use super::{Caches, Coalesce, Eviction, Lru};
 use crate::component::properties::{CachedEntries, Properties};
@@ -263,8 +263,6 @@ impl Settings for Cache {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut candidates = Vec::new();

@@ -81,13 +81,13 @@ pub struct Store {
 
 impl Store {
     /// Creates an empty cache from validated settings.
-    pub(crate) fn of(settings: &Cache) -> Store {
+    pub fn new(settings: &Cache) -> Store {
         let (capacity, entries) = settings.capacity();
-        Store::evicting_by(settings, settings.eviction.build(capacity, entries))
+        Store::with_policy(settings, settings.eviction.build(capacity, entries))
     }
 
     /// Creates an empty cache with a custom eviction policy. A flush reverts to the policy in `settings`.
-    pub(crate) fn evicting_by(settings: &Cache, policy: Box<dyn Evict>) -> Store {
+    pub fn with_policy(settings: &Cache, policy: Box<dyn Evict>) -> Store {
         Store {
             settings: settings.clone(),
             entries: Entries::new(settings.capacity().0),
@@ -181,7 +181,7 @@ impl Store {
 
     /// Removes all entries. Fetches in flight and their waiting requests are unaffected.
     pub fn flush(&mut self) {
-        let empty = Store::of(&self.settings);
+        let empty = Store::new(&self.settings);
         (self.entries, self.policy, self.expiring) = (empty.entries, empty.policy, empty.expiring);
     }
 
@@ -201,11 +201,6 @@ impl Store {
         if let Some(id) = self.entry(key) {
             self.entries.set_wrong(id);
         }
-    }
-
-    #[doc(hidden)]
-    pub fn spoil(&mut self, key: u64) {
-        self.mark_wrong(key)
     }
 
     /// Whether the cached response for a key is incorrect.

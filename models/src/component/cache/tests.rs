@@ -10,7 +10,7 @@ use crate::component::Settings;
 fn cache(settings: &str) -> Cache {
     let text = format!("#![enable(implicit_some, unwrap_variant_newtypes)] {settings}");
     let cache: Cache = crate::test_settings::read(&text).unwrap_or_else(|error| panic!("{settings}: {error}"));
-    cache.check().unwrap_or_else(|error| panic!("{settings}: {error}"));
+    cache.validate().unwrap_or_else(|error| panic!("{settings}: {error}"));
     cache
 }
 
@@ -187,7 +187,7 @@ fn ineffective_cache_settings_are_rejected() {
     let error_for = |change: fn(&mut Cache)| {
         let mut cache = cache("(entries: 10)");
         change(&mut cache);
-        cache.check().unwrap_err()
+        cache.validate().unwrap_err().to_string()
     };
     insta::assert_snapshot!([
         error_for(|cache| cache.bytes = Some(Bytes::new(1))),

@@ -266,12 +266,6 @@ fn responses(now: Time, links: &[LinkDelays], counts: impl Fn(usize) -> bool) ->
     responses
 }
 
-#[doc(hidden)]
-#[deprecated(note = "renamed to `LeaderlessState`")]
-pub use self::LeaderlessState as Spread;
-#[doc(hidden)]
-pub use self::LinkDelays as Way;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -747,12 +747,6 @@ fn next_flush(now: Time) -> Time {
     Time::from_nanos(now.as_nanos().div_ceil(flush) * flush)
 }
 
-#[doc(hidden)]
-pub use self::LogReplicationSettings as Following;
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ShardReplicas`")]
-pub use self::ShardReplicas as Copies;
-
 #[cfg(test)]
 mod tests {
     use super::*;

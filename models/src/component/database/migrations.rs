@@ -47,11 +47,6 @@ impl Migration {
         let online = self.locks.then(|| CandidateChange::new("locks", false, "a non-blocking migration"));
         expands.into_iter().chain(online).collect()
     }
-
-    #[doc(hidden)]
-    pub fn levers(&self) -> Vec<CandidateChange> {
-        self.candidate_changes()
-    }
 }
 
 fn locks() -> bool {
@@ -156,10 +151,6 @@ impl Data {
         self.schema.services().all(fits)
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SchemaVersions`")]
-pub use self::SchemaVersions as Forms;
 
 #[cfg(test)]
 mod tests {

@@ -55,6 +55,8 @@ use self::replica_work::Work;
 use self::replication::{Replicate, Serving, Write};
 use self::restore::{Archive, Step};
 use self::rows::{Lock, Owner, Rows, TransactionId};
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use self::settings::Database;
 use self::shards::{Move, Shards};
 use self::table_lock::{LockRequest, TableLock};
 use super::timer::Timer;
@@ -62,8 +64,6 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, DataOwner, EligibleReplicas, Env, Kind, ProcessEvent,
     Reading, RoutingQuery, Settings, SideEffect,
 };
-#[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::database::Database;
 use crate::requests::attribution::{Mechanism, ReplicationLag};
 
 /// Looking at this many shards is one step of [work](sim_core::work).
@@ -878,10 +878,3 @@ impl Data {
         replication.answers(env.now, members, true) == EligibleReplicas::Only(replica)
     }
 }
-
-#[doc(hidden)]
-pub use self::leaderless as spread;
-#[doc(hidden)]
-pub use self::log_replication as copies;
-#[doc(hidden)]
-pub use self::migrations as forms;

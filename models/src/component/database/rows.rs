@@ -259,11 +259,6 @@ impl Rows {
         part.keys.into_iter().flat_map(|key| self.free((shard, key))).collect()
     }
 
-    #[doc(hidden)]
-    pub fn tell(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
-        self.notify(id, shard)
-    }
-
     /// Handles a shard's loss of contact with a transaction's coordinator. The transaction's locks on the shard are
     /// released, unless it is prepared there. Returns the writers that get those locks.
     pub fn forget(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {

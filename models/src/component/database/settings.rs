@@ -5,7 +5,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, SettingsError, forward_check, metric};
+use sim_core::{Bytes, SettingsError, metric};
 
 use super::replication::kinds::Replication;
 use super::replication::leader::Leader;
@@ -100,8 +100,6 @@ impl Settings for Database {
         );
         self.replication.validate().map_err(|error| error.within("replication"))
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let faster = self.iops.map(|iops| iops.saturating_mul(2));

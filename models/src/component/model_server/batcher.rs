@@ -15,7 +15,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::gpu_step_time::{Speed, check_table, look_up};
 use super::gpus::{OWN_GPUS, check_guest};
@@ -112,8 +112,6 @@ impl Settings for Batcher {
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let delay = self.max_queue_delay.max(SimDuration::from_millis(1)) * 2;
@@ -298,7 +296,7 @@ mod tests {
     /// Sends requests at the given times in milliseconds. Returns the start time and size of each batch.
     fn batches(settings: &str, arrivals: &[u64]) -> Vec<(u64, usize)> {
         let settings: Batcher = crate::test_settings::read(settings).unwrap();
-        assert_eq!(settings.check(), Ok(()));
+        assert_eq!(settings.validate(), Ok(()));
         let mut server = Batches::new(&settings);
         let mut now = Time::ZERO;
         let mut begun = Vec::new();

@@ -18,7 +18,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::model_loading::{AcquireResult, LoadEvent, MEMORY, ModelRequirements, Runners};
 use crate::component::timer::Timer;
@@ -92,8 +92,6 @@ impl Settings for Gpus {
         refuse!(self.max_loaded_models == 0, "max_loaded_models", "must be at least 1");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let longer = format!("\"{}\"", self.keep_alive * 6);

@@ -5,7 +5,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::gpu_step_time::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::gpus::{check_guest, load_time};
@@ -197,8 +197,6 @@ impl Settings for Llm {
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.default_limits().0);

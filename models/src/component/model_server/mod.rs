@@ -27,6 +27,3 @@ pub use gpus::Gpus;
 pub use llm::{Llm, OUTPUT_TOKENS};
 pub use llm_engine_loop::{Engine, EngineEvent};
 pub use scheduler::{Limits, Policy, Request, Scheduler, Sequence, Step};
-
-#[doc(hidden)]
-pub use self::EngineEvent as News;

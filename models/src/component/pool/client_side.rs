@@ -4,7 +4,7 @@ use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::runtime::{PoolConfig, Pools};
 use super::{
@@ -97,8 +97,6 @@ impl Settings for Pool {
         Ok(())
     }
 
-    forward_check!();
-
     fn levers(&self) -> Vec<CandidateChange> {
         let mut changes = other_sizes(self.max);
         if self.timeout > TIMEOUT_MIN {
@@ -143,6 +141,6 @@ impl Settings for Pool {
 
     fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
         let plan = PoolConfig::new(context, self.round_trips, self.timeout, self.least(), self.shared);
-        Box::new(Pools::new(plan.validating(), HikariCp::of(self, HOUSEKEEPING)))
+        Box::new(Pools::new(plan.validating(), HikariCp::new(self, HOUSEKEEPING)))
     }
 }

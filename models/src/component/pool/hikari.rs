@@ -72,7 +72,7 @@ enum Opener {
 
 impl HikariCp {
     /// Creates an empty pool with the given housekeeping interval.
-    pub(crate) fn of(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
+    pub fn new(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
         HikariCp {
             state: PoolState::default(),
             max: settings.max as usize,

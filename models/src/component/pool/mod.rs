@@ -24,15 +24,15 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
+pub use self::client_side::Pool;
 pub use self::hikari::HikariCp;
 pub use self::pgbouncer::{Bouncer, Mode};
 use self::runtime::{PoolConfig, Pools};
 pub use self::state::{Act, PoolState};
 use super::properties::{HolderLimit, KeptConnections, Properties, Relief};
 use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
-pub use crate::released::component::Pool;
 
 /// An input to a pool's state machine. Clients are identified by a `u64`, and connections by a `u32` counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -263,8 +263,6 @@ impl Settings for PgBouncer {
         Ok(())
     }
 
-    forward_check!();
-
     fn levers(&self) -> Vec<CandidateChange> {
         let mut changes = other_sizes(self.max);
         let most = self.with_reserve();
@@ -345,7 +343,3 @@ fn other_sizes(max: u32) -> Vec<CandidateChange> {
         .map(|max| CandidateChange::new("max", max, format!("a pool size of {max}")))
         .to_vec()
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `PoolState`")]
-pub use self::PoolState as Shelf;

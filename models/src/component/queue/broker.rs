@@ -109,7 +109,7 @@ pub struct Broker {
 
 impl Broker {
     /// Creates an empty queue from validated settings.
-    pub(crate) fn of(settings: &Queue) -> Broker {
+    pub fn new(settings: &Queue) -> Broker {
         Broker {
             settings: settings.clone(),
             published: 0,

@@ -22,8 +22,5 @@ mod tests;
 
 pub use self::broker::{Act, Broker, DeadLetterReason};
 pub use self::publisher::Publisher;
+pub use self::settings::Queue;
 pub use self::settings::{Overflow, QueueType};
-pub use crate::released::brokers_and_caches::Queue;
-
-#[doc(hidden)]
-pub use self::DeadLetterReason as Why;

@@ -28,7 +28,6 @@ const HEARTBEAT_TIMEOUT: SimDuration = SimDuration::from_secs(60);
 
 impl Queue {
     /// The silence after which the broker closes a consumer's connection. `None` if consumers poll.
-    #[doc(hidden)]
     pub fn heartbeat_timeout(&self) -> Option<SimDuration> {
         self.visibility_timeout.is_none().then_some(HEARTBEAT_TIMEOUT)
     }
@@ -74,7 +73,7 @@ impl Messages {
             hosted: settings.host.as_ref().map(|_| HostedLog::new(rules, &settings.publisher, BUFFERED, context)),
             message_memory: settings.message_memory,
             leader: None,
-            broker: Broker::of(settings),
+            broker: Broker::new(settings),
             outbox: Outbox::new(&settings.publisher, BUFFERED),
             messages: BTreeMap::new(),
             consumers: BTreeMap::new(),

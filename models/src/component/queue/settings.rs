@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, SettingsError, SimDuration, forward_check, metric};
+use sim_core::{Bytes, SettingsError, SimDuration, metric};
 
 use super::publisher::{self, Publisher};
 use super::runtime::Messages;
@@ -244,8 +244,6 @@ impl Settings for Queue {
         refuse!(self.host.is_none() && self.message_memory.is_some(), "message_memory", "requires a `host`");
         self.publisher.validate(self.host.is_some())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);

@@ -116,7 +116,7 @@ fn invalid_queue_settings_are_rejected() {
         ("max_priority", "max_priority: Some(3), queue_type: Quorum"),
     ] {
         let queue: Queue = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("the settings parse");
-        let error = queue.check().expect_err(settings);
+        let error = queue.validate().expect_err(settings).to_string();
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, forward_check, metric};
+use sim_core::{SettingsError, SimDuration, metric};
 
 use super::StoreState;
 use super::snapshots::Snapshots;
@@ -181,8 +181,6 @@ impl Settings for Store {
         self.snapshots.iter().try_for_each(Snapshots::validate).map_err(|error| error.within("snapshots"))
     }
 
-    forward_check!();
-
     fn levers(&self) -> Vec<CandidateChange> {
         let more = self.group.members.saturating_add(2);
         let soon = SimDuration::from_secs(1).min(self.timeout / 2);
@@ -250,7 +248,7 @@ mod tests {
 
     #[test]
     fn timeout_below_one_millisecond_is_rejected() {
-        let check = |timeout| Store { timeout, ..Store::default() }.check();
+        let check = |timeout| Store { timeout, ..Store::default() }.validate().map_err(String::from);
         assert!(check(SimDuration::from_nanos(1)).is_err_and(|error| error.contains("must be at least 1ms")));
         assert_eq!(check(TIMEOUT_MIN), Ok(()));
     }

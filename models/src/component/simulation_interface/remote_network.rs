@@ -21,7 +21,7 @@ use super::Env;
 use crate::chaos::{Fate, Side, Transmission};
 use crate::component::{AccessContext, Admission, ComponentModel, Host};
 use crate::requests::attribution::Mechanism;
-use crate::world::Subsystem;
+use crate::world::Event;
 
 /// The branch of a request's random stream that is reserved for the network, so that network draws do not change the
 /// component's draws.
@@ -31,7 +31,7 @@ const NETWORK_RNG_BRANCH: u64 = 1 << 48;
 #[derive(Clone, Default)]
 pub(crate) struct Transits {
     /// The requests in transit, by task id.
-    pending: BTreeMap<u64, Transit>,
+    pending: BTreeMap<TaskId, Transit>,
     /// The client timeout of each remote component.
     timeouts: BTreeMap<ComponentId, SimDuration>,
     /// The time that the current request spent in transit. It is set while that request is delivered to its component.
@@ -45,7 +45,7 @@ impl Transits {
 
     /// Returns the component that the task's request is travelling to, or `None` if the request is not in transit.
     pub(crate) fn destination(&self, task: TaskId) -> Option<ComponentId> {
-        self.pending.get(&task.word()).map(|transit| transit.component)
+        self.pending.get(&task).map(|transit| transit.component)
     }
 }
 
@@ -125,14 +125,14 @@ impl Env<'_, '_> {
 
     /// Drops the request of a task that has ended. Returns false if it had already reached the component.
     pub(crate) fn recall(&mut self, task: TaskId) -> bool {
-        let transit = self.transits.pending.remove(&task.word());
+        let transit = self.transits.pending.remove(&task);
         transit.map(|transit| self.cancel(transit.timer)).is_some()
     }
 
     /// Handles the timer of a request in transit. Returns what its task does next.
-    pub(crate) fn continue_transit(&mut self, model: &mut dyn ComponentModel, token: u64) -> Admission {
+    pub(crate) fn continue_transit(&mut self, model: &mut dyn ComponentModel, task: TaskId) -> Admission {
         let Transit { user, sent, next, .. } =
-            self.transits.pending.remove(&token).expect("the timer's transit is pending");
+            self.transits.pending.remove(&task).expect("the timer's transit is pending");
         let admission = match next {
             Next::Arrive if self.is_reachable(user.replica) => self.deliver(sent, |env| model.enter(env, &user)),
             Next::Arrive | Next::Retransmit => self.transmit(model, &user, sent),
@@ -149,17 +149,17 @@ impl Env<'_, '_> {
         let blocked =
             self.transits.pending.values().filter(|transit| transit.component == self.id && transit.is_blocked);
         let mut recovered: Vec<(u64, usize)> = Vec::new();
-        let mut tokens = Vec::new();
+        let mut tasks = Vec::new();
         for transit in blocked.filter(|transit| self.is_reachable(transit.user.replica)) {
-            recovered.push((transit.sent.as_nanos(), tokens.len()));
-            tokens.push(transit.user.task.word());
+            recovered.push((transit.sent.as_nanos(), tasks.len()));
+            tasks.push(transit.user.task);
         }
         recovered.order_by(Ord::cmp);
         for (_, index) in recovered {
-            let transit = self.transits.pending.get_mut(&tokens[index]).expect("a blocked transit is pending");
+            let transit = self.transits.pending.get_mut(&tasks[index]).expect("a blocked transit is pending");
             transit.next = Next::Retransmit;
             self.cx.cancel(transit.timer);
-            self.continue_transit(model, tokens[index]);
+            self.continue_transit(model, tasks[index]);
         }
     }
 
@@ -215,10 +215,11 @@ impl Env<'_, '_> {
             Some(deadline) if deadline <= at => (deadline, Next::Fail(Outcome::Timeout)),
             _ => (at, next),
         };
-        let token = user.task.word();
-        let timer = self.cx.at(at.max(now), Subsystem::Remote.timer(token));
+        let timer = self.cx.at(at.max(now), Event::Transit(user.task));
         let is_blocked = matches!(trip, Trip::Blocked);
-        self.transits.pending.insert(token, Transit { component: self.id, user: *user, sent, timer, next, is_blocked });
+        self.transits
+            .pending
+            .insert(user.task, Transit { component: self.id, user: *user, sent, timer, next, is_blocked });
         Admission::Wait
     }
 

@@ -25,4 +25,4 @@ pub(crate) mod settings;
 mod tests;
 mod topic;
 
-pub use crate::released::brokers_and_caches::Stream;
+pub use self::settings::Stream;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, forward_check, metric};
+use sim_core::{SettingsError, SimDuration, metric};
 
 use super::assign::Assignor;
 use super::consumers::Consumers;
@@ -156,8 +156,6 @@ impl Settings for Stream {
         self.replication.validate().map_err(|error| error.within("replication"))?;
         self.publisher.validate(is_hosted)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let partitions = self.partitions.saturating_mul(4).min(PARTITIONS_MAX);

@@ -235,7 +235,7 @@ fn invalid_stream_settings_are_rejected() {
     ] {
         let stream: Stream =
             crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("the settings parse");
-        let error = stream.check().expect_err(settings);
+        let error = stream.validate().expect_err(settings).to_string();
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }
 }

@@ -20,7 +20,6 @@ const MECHANISM_EVERY: SimDuration = SimDuration::from_secs(1);
 
 /// A mechanism that can harm requests, and that neither a call's own cause nor a metric reveals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub enum Mechanism {
     /// A query of a database queues behind a migration, which waits for a transaction of the service `holder`.
@@ -199,13 +198,11 @@ impl World {
     }
 
     /// Returns the time of each sample of the queues, with its hot spots.
-    #[doc(hidden)]
     pub fn hot_spots(&self) -> &[(Time, Vec<HotSpot>)] {
         &self.requests.observations.hot_spots
     }
 
     /// Returns the times at which each mechanism was at work.
-    #[doc(hidden)]
     pub fn mechanisms(&self) -> &BTreeMap<Mechanism, Vec<Time>> {
         &self.requests.observations.mechanisms
     }

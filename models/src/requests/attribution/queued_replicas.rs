@@ -24,7 +24,6 @@ pub struct QueuedReplicas {
 
 /// The replicas that have queued requests, if at least a quarter of their service has none.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct HotSpot {
     pub service: ServiceId,
     /// Each replica with its shard, if the service has several shards.

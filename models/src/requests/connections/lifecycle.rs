@@ -4,7 +4,7 @@ use gameday_algorithms::connection::{
     Address, BalancingLayer, Client, Closure, ConnectError, Connection, ConnectionId, Deadline, GroupKey, Handshake,
     HttpProtocol, Owner, Timeouts,
 };
-use gameday_algorithms::ids::{CallId, ReplicaId};
+use gameday_algorithms::ids::ReplicaId;
 use gameday_algorithms::network;
 use gameday_algorithms::outcome::{ErrorDetail, Outcome};
 use gameday_algorithms::place::Reachability;
@@ -13,19 +13,13 @@ use sim_core::{Draw, SimDuration, Time};
 use super::Runtime;
 use super::registry::Action;
 use super::runtime::cause;
-use crate::world::Subsystem;
+use crate::world::Event;
 
 /// A connection's maximum age varies randomly by up to this fraction in either direction (gRFC A9).
 const AGE_JITTER: f64 = 0.1;
-/// This bit is set in a timer token that identifies a queued call. Without it, the token identifies a connection.
-const QUEUE_TIMER: u64 = 1 << 63;
 
 impl Runtime<'_, '_> {
-    pub(super) fn fire(&mut self, token: u64) {
-        if token & QUEUE_TIMER != 0 {
-            return self.serve_queue(CallId::from_word(token & !QUEUE_TIMER));
-        }
-        let id = ConnectionId::from_word(token);
+    pub(super) fn fire(&mut self, id: ConnectionId) {
         self.table()[id].set_timer(None);
         self.advance(id);
     }
@@ -34,7 +28,7 @@ impl Runtime<'_, '_> {
     /// connection again.
     pub(super) fn wake_queue(&mut self, key: GroupKey) {
         if let Some(call) = self.requests.connections.groups.first_queued(key) {
-            self.cx.after(SimDuration::ZERO, Subsystem::Connections.timer(QUEUE_TIMER | call.word()));
+            self.cx.after(SimDuration::ZERO, Event::ServeConnectionQueue(call));
         }
     }
 
@@ -90,7 +84,7 @@ impl Runtime<'_, '_> {
     pub(super) fn arm(&mut self, id: ConnectionId) {
         let at = self.next_deadline(id).0.max(self.cx.now);
         if at < self.table()[id].timer_at() {
-            let timer = self.cx.at(at, Subsystem::Connections.timer(id.word()));
+            let timer = self.cx.at(at, Event::Connection(id));
             if let Some(replaced) = self.table()[id].set_timer(Some((at, timer))) {
                 self.cx.cancel(replaced);
             }

@@ -171,10 +171,9 @@ impl World {
     }
 
     /// Handles the timer of a request on its way to a remote component.
-    pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let id = TaskId::from_word(token);
+    pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let component = self.chaos.for_components().2.destination(id).expect("the request is in transit");
-        let kind = match self.with_component(cx, component, |component, env| env.continue_transit(component, token)) {
+        let kind = match self.with_component(cx, component, |component, env| env.continue_transit(component, id)) {
             Admission::Wait => return self.note_wait(cx.now, id, component),
             Admission::GoIn | Admission::PassOver => return,
             Admission::Fail(Outcome::Timeout | Outcome::Lost) => Kind::Network,

@@ -84,8 +84,8 @@ impl World {
     }
 
     /// Handles a node's CPU timer that was set for a sidecar's cgroup.
-    pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let (cgroup, replica_id) = self.servers.cpus.due_sidecar(token);
+    pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, host: u32) {
+        let (cgroup, replica_id) = self.servers.cpus.due_sidecar(host);
         let (_, job) = self.servers.cpus.finish(cx.now, cgroup);
         self.servers.reschedule_and_wake(cx, cgroup);
         self.note_delayed_threads();

@@ -50,13 +50,11 @@ impl World {
     }
 
     /// The funnel of a workload so far, if it has a journey.
-    #[doc(hidden)]
     pub fn funnel(&self, id: WorkloadId) -> Option<Funnel> {
         Some(self.requests.workloads[id].journeys.as_ref()?.funnel())
     }
 
     /// The funnel of a workload at each sample before `end`, and at the `end`. Empty if it has no journey.
-    #[doc(hidden)]
     pub fn funnels(&self, id: WorkloadId, end: Time) -> Vec<(Time, Funnel)> {
         let workload = &self.requests.workloads[id];
         let Some(journeys) = &workload.journeys else { return Vec::new() };

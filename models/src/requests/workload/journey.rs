@@ -6,7 +6,7 @@
 use gameday_algorithms::ids::{CallId, SiteId, WorkloadId};
 use gameday_algorithms::outcome::Outcome;
 use gameday_algorithms::place::RegionId;
-use gameday_algorithms::spec::{OnError, StepKey, Visit};
+use gameday_algorithms::traffic::{OnError, StepKey, Visit};
 use sim_core::sim::Cx;
 use sim_core::{Draw, EventHandle, Ratio, Recordings, RequestRng, Sampler, SimDuration, Time};
 
@@ -14,7 +14,7 @@ use super::funnel::{Funnel, FunnelStep};
 use super::{ClientNumber, MIN_THINK_TIME, RequestClient, VISIT, Workload, client_place};
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
-use crate::world::{Event, IN_FLIGHT_MAX, Subsystem, World};
+use crate::world::{Event, IN_FLIGHT_MAX, World};
 
 /// The branch of a step's random stream that gives the user's patience.
 const PATIENCE: u64 = VISIT + 2;
@@ -99,17 +99,8 @@ impl User {
     }
 }
 
-fn timer(subsystem: Subsystem, workload: WorkloadId, user: u32) -> Event {
-    subsystem.timer(u64::from(workload.0) << 32 | u64::from(user))
-}
-
-fn of_timer(token: u64) -> (WorkloadId, u32) {
-    (WorkloadId((token >> 32) as u16), token as u32)
-}
-
 impl Workload {
     /// Sends each user on a journey, whose steps have these call `sites`. Call this after setting the priority.
-    #[doc(hidden)]
     pub fn with_journey(self, visit: &Visit, sites: &[SiteId], recordings: &Recordings) -> Workload {
         let mut steps = Vec::new();
         for (index, step) in visit.steps.values().enumerate() {
@@ -274,7 +265,7 @@ impl Requests {
 
         match pause.map(|pause| cx.now + pause.max(least)) {
             Some(due) if repeats && due >= user.deadline => {}
-            Some(due) => _ = cx.at(due, timer(Subsystem::JourneyStep, id, number)),
+            Some(due) => _ = cx.at(due, Event::TakeStep { workload: id, user: number }),
             None => self.end_journey(cx, id, number, least),
         }
     }
@@ -334,14 +325,9 @@ impl World {
         self.take_step(cx, id, number);
     }
 
-    pub(crate) fn end_think_time(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let (id, number) = of_timer(token);
-        self.take_step(cx, id, number);
-    }
-
     /// Sends the request of a user's current step.
     #[inline(never)]
-    fn take_step(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, number: u32) {
+    pub(crate) fn take_step(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, number: u32) {
         let Requests { workloads, calls, new_keys, .. } = &mut self.requests;
         let Journeys { steps, users, funnel, .. } = workloads[id].journeys();
         let user = &mut users[number as usize];
@@ -356,7 +342,7 @@ impl World {
             user.deadline = Time::MAX;
             if let Some(patience) = &step.patience {
                 user.deadline = cx.now + patience.draw(&mut user.seed.branch(PATIENCE));
-                user.patience_timer = Some(cx.at(user.deadline, timer(Subsystem::Patience, id, number)));
+                user.patience_timer = Some(cx.at(user.deadline, Event::EndPatience { workload: id, user: number }));
             }
         }
         user.attempts += 1;
@@ -379,8 +365,7 @@ impl World {
         self.send_request(cx, id, CallRecord { client, key, rng, ..call });
     }
 
-    pub(crate) fn end_patience(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let (id, number) = of_timer(token);
+    pub(crate) fn end_patience(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, number: u32) {
         let Journeys { steps, users, funnel, .. } = self.requests.workloads[id].journeys();
         let user = &mut users[number as usize];
         user.patience_timer = None;

@@ -34,7 +34,6 @@ impl Arrive for NoArrivals {
     }
 }
 
-#[doc(hidden)]
 impl World {
     /// Ends all workloads but those with persistent clients, and keeps autoscalers from reacting to that.
     pub fn pause_traffic(&mut self) {

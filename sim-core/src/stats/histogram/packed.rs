@@ -11,7 +11,6 @@ const FIRST_CHARACTER: u8 = b'0';
 const BITS: u32 = 5;
 const MORE: u8 = 1 << BITS;
 
-#[doc(hidden)]
 impl Histogram {
     /// The text from which [`unpack`](Histogram::unpack) restores the recorded values.
     pub fn pack(&self) -> String {

@@ -27,7 +27,7 @@ fn fields(offer: &Value) -> String {
 #[test]
 fn every_kind_of_fault_is_offered_and_accepted_somewhere() {
     let mut accepted = BTreeSet::new();
-    let library = scenarios::whole_library().into_iter().map(|(name, _)| (name, Vec::new()));
+    let library = scenarios::built_in_library().into_iter().map(|(name, _)| (name, Vec::new()));
     let with_memory = (
         "hello".to_owned(),
         vec![r#"services.server.memory=(base: "100MiB", per_request: "1MiB", limit: "1GiB")"#.to_owned()],

@@ -4,7 +4,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ::search::{Goal, Limits, Strategy, Subject, explore};
+use ::search::{Goal, Limits, SearchedScenario, Strategy, explore};
 use sim_core::order::Order;
 use sim_core::stats::Interval;
 
@@ -26,7 +26,7 @@ const RUNS_MAX: u64 = 300;
 /// Returns the number of runs that a search needs to confirm its first violation, or `None` if it finds none.
 fn runs_to_find((name, goal): (&str, &str), seed: u64, strategy: Strategy) -> Option<u64> {
     let file = path(&format!("search/{name}.ron"));
-    let mut subject = Subject::read(&file, &[format!("seed={seed}")], &[goal.to_owned()]).unwrap();
+    let mut subject = SearchedScenario::read(&file, &[format!("seed={seed}")], &[goal.to_owned()]).unwrap();
     let stop = AtomicBool::new(false);
     let found = |_: &Goal| stop.store(true, Ordering::Relaxed);
     let limits = Limits { runs: RUNS_MAX, stop: &stop, store: &(), progress: &(), found: &found };

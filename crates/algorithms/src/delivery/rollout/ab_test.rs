@@ -30,7 +30,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::experiment::sequential::{Rule, inflation};
 use sim_core::stats::experiment::{Aim, Difference, pooled_z, sample_ratio};
-use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use super::analysis::{Check, Demand, Measured};
 use super::bandit::{Arm, Bandit};
@@ -153,8 +153,6 @@ impl Settings for AbTest {
         }
         Check::check_all(&self.checks)
     }
-
-    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         SimDuration::ZERO

@@ -9,7 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::beta;
-use sim_core::{Draw, Ratio, RequestRng, SettingsError, forward_check, strategies};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, strategies};
 
 use crate::support::validation::refuse;
 
@@ -44,14 +44,9 @@ pub trait Play {
     /// deterministic.
     fn pick(&self, arms: &[Arm], rng: &mut RequestRng) -> usize;
 
-    /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    /// Validates the settings. The default accepts all settings.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::validation::from_check(self.check())
+        Ok(())
     }
 }
 
@@ -120,8 +115,6 @@ impl Play for EpsilonGreedy {
         refuse!(self.epsilon > Ratio::ONE, "epsilon", "must be at most 100%");
         Ok(())
     }
-
-    forward_check!();
 }
 
 fn untried(arms: &[Arm]) -> Option<usize> {

@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::analysis::{Analysis, Demand, Measurement, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -93,8 +93,6 @@ impl Settings for BlueGreen {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         self.min_ready

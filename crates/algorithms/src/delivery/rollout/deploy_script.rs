@@ -9,7 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Phase, Plan, Reason, RollOut, Settings, View};
 use crate::support::validation::refuse;
@@ -42,8 +42,6 @@ impl Settings for DeployScript {
         refuse!(self.interval == SimDuration::ZERO, "interval", "must be greater than 0s");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::safer_rollouts()

@@ -60,7 +60,6 @@ pub trait RollOut: DynClone {
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan;
 
     /// The latest measurement of the rollout's analyses, for root-cause analysis. The default is none.
-    #[doc(hidden)]
     fn measurement(&self) -> Option<analysis::Measurement> {
         None
     }
@@ -70,8 +69,10 @@ dyn_clone::clone_trait_object!(RollOut);
 
 /// The settings of a rollout strategy: validates them, describes the strategy, and builds its [`RollOut`].
 pub trait Settings {
-    /// Validates the settings and returns the first error as `"field: message"`.
-    fn check(&self) -> Result<(), String>;
+    /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
@@ -376,7 +377,6 @@ pub struct Plan {
 }
 
 /// Returns the earlier of two optional times.
-#[doc(hidden)]
 pub fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
     first.into_iter().chain(second).min()
 }

@@ -6,7 +6,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::progress_deadline::{Progress, forward};
 use super::{Phase, Plan, Reason, RollOut, Settings, View, sync};
@@ -33,8 +33,6 @@ impl Settings for Recreate {
     fn validate(&self) -> Result<(), SettingsError> {
         sync::check_deadline(self.progress_deadline, self.min_ready)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::safer_rollouts()

@@ -11,7 +11,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::analysis::{Analysis, Demand, Measurement, Run, Verdict};
 use super::canary::WEIGHT_MAX;
@@ -72,7 +72,6 @@ impl Rolling {
 
     /// Creates the rollout of a StatefulSet. The rollout pauses when no more than `held_back` pods still run the old
     /// version.
-    #[doc(hidden)]
     pub fn build_for_stateful_set(&self, held_back: u32) -> Box<dyn RollOut> {
         Box::new(RollingUpdate::new(self, Some(held_back)))
     }
@@ -115,8 +114,6 @@ impl Settings for Rolling {
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::safer_rollouts()

@@ -275,7 +275,7 @@ fn five_points() -> AbTest {
 #[test]
 fn ab_test_meets_its_false_positive_rate_and_power() {
     let found = |settings: &AbTest, good: [u64; 2]| {
-        settings.check().unwrap();
+        settings.validate().unwrap();
         let rollout = settings.build();
         let ends = (0..400).map(|seed| run_ab_test(&*rollout, good, 0, seed).1);
         ends.filter(|reason| !matches!(reason, Some(Reason::NoGain | Reason::Inconclusive))).count()

@@ -106,7 +106,6 @@ impl ClusterAutoscaler {
 
     /// Runs one scan and returns the actions. If the scan adds nodes for pods with volumes, the second result is the
     /// zone of those nodes, as an index into `zones.open`.
-    #[doc(hidden)]
     pub fn step_in_zones(&mut self, now: Time, view: &View<'_>, zones: &Zones<'_>) -> (Vec<Action>, Option<usize>) {
         let mut actions = self.give_up(now, view);
         if !self.is_healthy(now, view) {
@@ -126,7 +125,6 @@ impl ClusterAutoscaler {
     }
 
     /// The earliest time from `now` at which a scan of an unchanged and healthy cluster can have another result.
-    #[doc(hidden)]
     pub fn next_timer(&self, now: Time) -> Time {
         let settings = &self.settings;
         let mut timers = vec![

@@ -24,10 +24,8 @@ pub use expander::{Expand, Expander, LeastNodes, LeastWaste, MostPods, Offer, Pr
 pub use node_estimator::{Estimate, PodGroup, estimate};
 pub use scale_down_eligibility::{Ineligible, eligible};
 pub use settings::ClusterAutoscalerSettings;
-#[doc(hidden)]
 pub use state_and_actions::Zones;
 pub use state_and_actions::{Action, NodeView, Pool, PoolId, Starting, View};
 pub use unneeded_nodes::{PoolSize, Removable, Unneeded};
-#[doc(hidden)]
 pub use utilization::LONG_TERMINATING_EXTRA;
 pub use utilization::{Utilization, utilization};

@@ -4,7 +4,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::expander::{Expander, LeastWaste};
 use crate::support::validation::refuse;
@@ -129,6 +129,4 @@ impl ClusterAutoscalerSettings {
         }
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }

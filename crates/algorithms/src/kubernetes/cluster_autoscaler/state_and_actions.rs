@@ -81,7 +81,6 @@ pub(crate) type PlaceLabels<'a> = &'a [(String, String)];
 /// Zone information for node pools that span several zones. For pods with volumes, such a pool acts as one node group
 /// per zone.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Zones<'a> {
     /// The zones in which each pool can grow.
     pub open: Vec<(PoolId, PlaceLabels<'a>)>,

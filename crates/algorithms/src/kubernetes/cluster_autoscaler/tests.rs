@@ -48,7 +48,7 @@ impl Fixture {
         };
         let nodes = (0..nodes).map(join).collect();
         let settings = ClusterAutoscalerSettings::default();
-        settings.check().expect("the defaults are valid");
+        settings.validate().expect("the defaults are valid");
         let filters = SchedulerSettings::default().filters;
         let autoscaler = ClusterAutoscaler::new(&settings, pools, &filters, Seed::new(3).stream("autoscaler"));
         Fixture { cluster, autoscaler, nodes, starting: Vec::new(), pending: Vec::new(), seconds: 0 }

@@ -11,7 +11,6 @@ use crate::kubernetes::schedule::{Cluster, Owner, Placed};
 use crate::place::NodeId;
 
 /// A pod is ignored once it has been terminating for this much longer than its grace period.
-#[doc(hidden)]
 pub const LONG_TERMINATING_EXTRA: SimDuration = SimDuration::from_secs(30);
 
 /// The fractions of a node's resources that its pods request.

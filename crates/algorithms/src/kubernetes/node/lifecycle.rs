@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time};
 
 use super::zone_eviction_rate::{NodeCounts, Zone};
 pub use super::zone_eviction_rate::{UNHEALTHY_NODES_TOLERATED, ZoneState};
@@ -105,8 +105,6 @@ impl LifecycleSettings {
         );
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// A node as the API server knows it.
@@ -199,11 +197,6 @@ impl Lifecycle {
     /// Restarts the grace period of every node. Heartbeats missed while the controller was partitioned do not count.
     pub fn reset_grace_periods(&mut self, now: Time) {
         self.nodes.values_mut().for_each(|node| node.last_seen = now);
-    }
-
-    #[doc(hidden)]
-    pub fn begin_anew(&mut self, now: Time) {
-        self.reset_grace_periods(now)
     }
 
     /// Checks all nodes, and appends the resulting actions to `effects`.

@@ -1,7 +1,6 @@
 //! Node health: the rules for detecting failed nodes and evicting their pods.
 
 pub mod lifecycle;
-#[doc(hidden)]
 pub mod remediation;
 mod zone_eviction_rate;
 

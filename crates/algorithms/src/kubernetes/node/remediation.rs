@@ -17,7 +17,6 @@ const QUARANTINE: SimDuration = SimDuration::from_secs(40);
 
 /// What to do about a node that is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Remedy {
     /// Apply the `node.kubernetes.io/out-of-service` taint to the node.
     OutOfService,
@@ -37,7 +36,6 @@ struct LostNode {
 }
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Remediation {
     nodes: BTreeMap<NodeId, LostNode>,
     /// When the pod garbage collector last ran, as the number of whole `COLLECTION_PERIOD`s since the start of the run.

@@ -180,9 +180,9 @@ fn a_new_node_without_heartbeats_is_unreachable_after_a_minute() {
 #[test]
 fn invalid_lifecycle_settings_are_rejected() {
     let defaults = LifecycleSettings::default();
-    assert_eq!(defaults.check(), Ok(()));
+    assert_eq!(defaults.validate(), Ok(()));
     let short_grace = LifecycleSettings { monitor_grace_period: SimDuration::from_secs(4), ..defaults.clone() };
-    assert!(short_grace.check().unwrap_err().starts_with("monitor_grace_period: "));
+    assert!(short_grace.validate().unwrap_err().to_string().starts_with("monitor_grace_period: "));
     let read: LifecycleSettings =
         crate::test_settings::read("(eviction_rate: \"6/min\", unhealthy_zone_threshold: \"55%\")").unwrap();
     assert_eq!(read, defaults);

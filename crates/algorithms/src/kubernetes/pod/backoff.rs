@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use crate::support::validation::refuse;
 
@@ -125,8 +125,6 @@ impl CrashLoopSettings {
         refuse!(self.initial > CRASH_LOOP_MAX, "initial", "must be at most {CRASH_LOOP_MAX}, found {}", self.initial);
         Ok(())
     }
-
-    forward_check!(pub fn check(&self));
 }
 
 /// The restart count and CrashLoopBackOff state of one container.
@@ -208,7 +206,7 @@ mod tests {
     #[test]
     fn the_maximum_delay_must_be_within_kubernetes_limits() {
         let with = |max| CrashLoopSettings { max: SimDuration::from_secs(max), ..CrashLoopSettings::default() };
-        assert_eq!([1, 300].map(|max| with(max).check()), [Ok(()), Ok(())]);
-        assert!([0, 301].iter().all(|&max| with(max).check().unwrap_err().starts_with("max: ")));
+        assert_eq!([1, 300].map(|max| with(max).validate()), [Ok(()), Ok(())]);
+        assert!([0, 301].iter().all(|&max| with(max).validate().unwrap_err().to_string().starts_with("max: ")));
     }
 }

@@ -88,13 +88,11 @@ pub struct ContainerTemplate {
 
 impl ContainerTemplate {
     /// Whether the process listens as soon as the container starts, with no startup phase that could fail.
-    #[doc(hidden)]
     pub fn starts_at_once(&self) -> bool {
         self.kind != ContainerKind::Init && self.startup.is_none() && self.needs.is_empty() && self.failure_rate == 0.0
     }
 
     /// Whether the container competes for CPU with the main container once the pod has started.
-    #[doc(hidden)]
     pub fn uses_cpu(&self) -> bool {
         self.kind != ContainerKind::Init && (self.work.is_some() || self.usage.cpu > Cores::default())
     }

@@ -14,7 +14,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{ContainerId, Phase, RestartPolicy};
 use crate::support::validation::refuse;
@@ -80,8 +80,6 @@ impl ProbeSettings {
         );
         Ok(())
     }
-
-    forward_check!(pub fn check(&self, kind: ProbeKind));
 }
 
 /// What a probe is for.
@@ -254,11 +252,6 @@ impl Prober {
         (self.container, self.stored, self.last) = (Some(container), Some(verdict), Some(last));
         (self.streak, self.long_running) = (threshold, true);
         self.on_hold = self.kind == ProbeKind::Startup;
-    }
-
-    #[doc(hidden)]
-    pub fn has_long_seen(&mut self, container: ContainerId, passes: bool) {
-        self.set_steady_state(container, passes)
     }
 
     /// Returns the kind of probe.

@@ -9,7 +9,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::constraint::{Constraint, Rule};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
@@ -36,8 +36,6 @@ impl Settings for Jobs {
     fn validate(&self) -> Result<(), SettingsError> {
         Bounds { min: 0, max: self.max }.validate()
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: 0, max: self.max, period: ("max", PERIOD) })

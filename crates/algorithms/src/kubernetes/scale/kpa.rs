@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::constraint::{Constraint, Rule};
 use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
@@ -120,8 +120,6 @@ impl Settings for Kpa {
         refuse!(self.min > 0 && self.retention > SimDuration::ZERO, "retention", "has no effect unless `min` is 0");
         Ok(())
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("stable_window", BUCKET) })

@@ -5,7 +5,6 @@
 //! controllers, an autoscaler assumes that its decisions are applied.
 
 mod bounds;
-#[doc(hidden)]
 pub mod constraint;
 mod decision;
 mod fixed_replicas;
@@ -33,7 +32,10 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time};
 pub use threshold::{MemoryThresholds, Step, Threshold};
 
-pub use crate::released::scale::{Autoscaler, Hpa, QueueLength};
+pub use self::hpa::Hpa;
+pub use self::kinds::Autoscaler;
+pub use self::metric_source::{CountedMessages, MetricFallback, MetricSource};
+pub use self::queue_length::QueueLength;
 use crate::traffic::Traces;
 
 /// An autoscaling algorithm: decides how many replicas a deployment should have.
@@ -56,7 +58,6 @@ pub trait Scale: DynClone {
 
     /// The time to give to `decide` if the simulation stands for `time` in a calendar that repeats after `cycle`. The
     /// default, `None`, is for an autoscaler that only measures durations.
-    #[doc(hidden)]
     fn calendar_time(&self, _time: Time, _cycle: SimDuration) -> Option<Time> {
         None
     }
@@ -78,7 +79,6 @@ pub trait Scale: DynClone {
     }
 
     /// Whether scaling in removes idle pods before those that have a request. The default is false, as for a Deployment.
-    #[doc(hidden)]
     fn keeps_busy_pods(&self) -> bool {
         false
     }
@@ -87,7 +87,6 @@ pub trait Scale: DynClone {
     fn seed(&mut self, _rng: RequestRng) {}
 
     /// The setting that determined the latest decision. The default is that none is known.
-    #[doc(hidden)]
     fn constraint(&self) -> Option<constraint::Constraint> {
         None
     }
@@ -177,11 +176,6 @@ impl Limits {
         let scheduled = format!("Scheduled(min: {min}, max: {max}, windows: [{window}])");
         CandidateChange::new("", scheduled, format!("schedule {max} replicas from {from} to {until}"))
     }
-
-    #[doc(hidden)]
-    pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
-        self.schedule_for_peak(from, until)
-    }
 }
 
 /// An input that an autoscaler requires from the scenario.
@@ -200,5 +194,4 @@ pub enum Need<'a> {
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use self::ScaleContext as ScaleSurroundings;

@@ -13,7 +13,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::constraint::{Constraint, Rule};
 use super::hpa::behavior::Behavior;
@@ -99,11 +99,6 @@ impl QueueLength {
             ..Hpa::up_to(self.max)
         }
     }
-
-    /// The same as [`Settings::needs`], whose result does not borrow these settings.
-    pub(crate) fn owned_needs(&self) -> Vec<(String, Need<'static>)> {
-        vec![("queue".to_owned(), Need::Signal(Signal::Waiting(self.queue.clone())))]
-    }
 }
 
 impl Settings for QueueLength {
@@ -131,14 +126,12 @@ impl Settings for QueueLength {
         self.hpa().validate()
     }
 
-    forward_check!();
-
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: if self.idle { 0 } else { self.min }, max: self.max, period: ("polling", self.polling) })
     }
 
     fn needs(&self) -> Vec<(String, Need<'_>)> {
-        self.owned_needs()
+        vec![("queue".to_owned(), Need::Signal(Signal::Waiting(self.queue.clone())))]
     }
 
     fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {

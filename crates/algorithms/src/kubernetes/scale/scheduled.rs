@@ -9,7 +9,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::bounds::min_default;
 use super::constraint::{Constraint, Rule};
@@ -54,7 +54,6 @@ pub struct Window {
 
 impl Scheduled {
     /// The scheduled replica count at `now`.
-    #[doc(hidden)]
     pub fn replicas(&self, now: Time) -> u32 {
         let now = now.since(Time::ZERO);
         let (round, in_round) = match self.every {
@@ -99,8 +98,6 @@ impl Settings for Scheduled {
         refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
         Ok(())
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })

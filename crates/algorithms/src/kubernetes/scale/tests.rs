@@ -6,7 +6,7 @@ use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use super::*;
 use crate::kubernetes::pod::{Phase, Resources};
-use crate::spec::Autoscaler;
+use crate::scale::Autoscaler;
 use crate::traffic::CountTrace;
 
 /// Parses RON with the options used for scenario files.
@@ -37,7 +37,7 @@ fn pod(used: u64) -> PodReading {
 /// gives a start time in seconds, the signal's value, and each pod's CPU usage in millicores.
 fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) -> String {
     let settings: Autoscaler = ron(settings);
-    settings.check().unwrap();
+    settings.validate().unwrap();
     let mut scaler = settings.build(&ScaleContext::default());
     let mut now = Time::ZERO;
     let mut replicas = replicas;
@@ -161,7 +161,7 @@ fn the_forecast_anticipates_a_recorded_daily_pattern() {
     let mut traces = Traces::default();
     let counts = (0..48).map(|hour| day(hour) * 3_600).collect();
     traces.insert_counts("days.csv", "requests", CountTrace { interval: hour, counts });
-    assert_eq!(settings.history.as_ref().unwrap().check(&traces), Ok(()));
+    assert_eq!(settings.history.as_ref().unwrap().validate(&traces), Ok(()));
     let mut scaler = Autoscaler::Predictive(settings).build(&ScaleContext { traces });
     let mut replicas = 1;
     for now in 1..48 {
@@ -244,7 +244,7 @@ fn invalid_autoscaler_settings_are_rejected() {
         ("behavior.scale_up.window", r#"QueueLength(average: 1, behavior: (scale_up: (window: "2h")))"#),
     ];
     for (field, text) in refused {
-        let error = ron::<Autoscaler>(text).check().expect_err(text);
+        let error = ron::<Autoscaler>(text).validate().expect_err(text).to_string();
         assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
 }
@@ -277,7 +277,7 @@ proptest! {
     fn replica_counts_stay_within_bounds_for_any_reading(looks in prop::collection::vec(readings(), 1..40)) {
         for sample in SAMPLES {
             let settings: Autoscaler = ron(sample);
-            prop_assert_eq!(settings.check(), Ok(()));
+            prop_assert_eq!(settings.validate(), Ok(()));
             let mut scaler = settings.build(&ScaleContext::default());
             for (tick, (desired, pods, signal)) in looks.iter().enumerate() {
                 let reading = Reading { desired: *desired, current: pods.len() as u32, pods, signals: &[*signal] };

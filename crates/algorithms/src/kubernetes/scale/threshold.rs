@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use super::bounds::min_default;
 use super::constraint::{Constraint, Rule};
@@ -121,8 +121,6 @@ impl Settings for Threshold {
         refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
         Ok(())
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })

@@ -256,7 +256,6 @@ impl Cluster {
 
     /// Whether the node affinity and the tolerations of a class allow a node, whether or not it is ready or has room.
     /// Only the taints with one of `effects` count.
-    #[doc(hidden)]
     pub fn allows(&self, class: ClassId, id: NodeId, effects: &[Effect]) -> bool {
         let (class, node) = (&self.classes[class.index()], id.0 as usize);
         let mut taints = self.nodes.explicit_taints[node].iter().filter(|taint| effects.contains(&taint.effect));
@@ -265,7 +264,6 @@ impl Cluster {
     }
 
     /// Whether a node has the resources and a slot for another pod of a class.
-    #[doc(hidden)]
     pub fn has_room(&self, class: ClassId, id: NodeId) -> bool {
         let node = id.0 as usize;
         let fits = |&(resource, amount): &(usize, i64)| {

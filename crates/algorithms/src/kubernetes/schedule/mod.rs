@@ -67,6 +67,3 @@ pub use taint_toleration::TaintToleration;
 pub use taints::{Effect, Taint, Toleration};
 pub use topology_spread::PodTopologySpread;
 pub use unschedulable_reasons::{InsufficientResources, Reason, Rejection, Unfit};
-
-#[doc(hidden)]
-pub use self::InsufficientResources as Resourceless;

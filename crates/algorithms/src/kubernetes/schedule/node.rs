@@ -54,7 +54,6 @@ impl NodeSpec {
     }
 
     /// Returns a copy of this specification with the hostname label set to `name`.
-    #[doc(hidden)]
     pub fn named(&self, name: &str) -> NodeSpec {
         let mut node = self.clone();
         node.labels.insert(HOSTNAME_KEY.to_owned(), name.to_owned());

@@ -7,7 +7,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 use super::cluster::{Amounts, CPU, Cluster, MEMORY};
 use super::defaults::MAX_NODE_SCORE;
@@ -94,8 +94,6 @@ impl NodeResourcesFit {
             _ => Ok(()),
         }
     }
-
-    forward_check!(pub fn check(&self));
 
     /// Returns the resources of which a node has too little for a pod of `class`.
     pub fn insufficient(cluster: &Cluster, class: ClassId, node: NodeId) -> Vec<Insufficient> {

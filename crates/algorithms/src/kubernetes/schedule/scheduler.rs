@@ -86,7 +86,6 @@ impl Scheduler {
     }
 
     /// Whether it has chosen among equally good nodes at random.
-    #[doc(hidden)]
     pub fn has_broken_tie(&self) -> bool {
         self.has_broken_tie
     }
@@ -194,11 +193,6 @@ impl Scheduler {
             }
         }
         classes.into_iter().map(|(class, pod, pods)| (class, pods, self.explain(pod, class).unfit)).collect()
-    }
-
-    #[doc(hidden)]
-    pub fn misfits(&mut self) -> Vec<(ClassId, u32, Unfit)> {
-        self.unschedulable_reasons()
     }
 
     /// Whether a pod is waiting for a node, regardless of whether scheduling has been attempted yet.

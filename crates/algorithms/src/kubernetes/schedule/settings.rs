@@ -5,7 +5,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 
 use super::defaults::{
     DEFAULT_HOSTNAME_SKEW, DEFAULT_ZONE_SKEW, HOSTNAME_KEY, MAX_NODE_SCORE, MIN_FEASIBLE_NODES,
@@ -208,8 +208,6 @@ impl SchedulerSettings {
             _ => Ok(()),
         }
     }
-
-    forward_check!(pub fn check(&self));
 
     /// Returns the number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
     pub fn nodes_to_find(&self, nodes: usize) -> usize {

@@ -170,7 +170,7 @@ fn scheduler_settings_are_parsed_from_ron() {
         pod_max_backoff: "30s",
     )"#;
     let settings: SchedulerSettings = crate::test_settings::read(text).expect("the profile parses");
-    settings.check().expect("the profile is valid");
+    settings.validate().expect("the profile is valid");
     assert_eq!((settings.scores.len(), settings.ties), (2, Ties::Name));
 }
 

@@ -28,7 +28,6 @@ impl Cluster {
     /// Returns a copy of the pod class `base` that is restricted to the nodes that can use its volume. `home` is the
     /// node where the volume was provisioned, and an allowed node must have the same value for the label `key`. Returns
     /// `base` itself if `home` lacks that label.
-    #[doc(hidden)]
     pub fn pinned(&mut self, base: ClassId, key: &'static str, home: NodeId) -> ClassId {
         let Some(value) = self.nodes.labels[home.0 as usize].get(key).cloned() else { return base };
         let is_same = |pin: &Pin| pin.base == base && pin.key == key && pin.value == value;
@@ -41,12 +40,10 @@ impl Cluster {
     }
 
     /// If `class` is a copy restricted to a volume's nodes, returns the original class. Otherwise returns `class`.
-    #[doc(hidden)]
     pub fn unpinned(&self, class: ClassId) -> ClassId {
         self.classes[class.index()].pin.as_ref().map_or(class, |pin| pin.base)
     }
 
-    #[doc(hidden)]
     pub fn is_pinned(&self, class: ClassId) -> bool {
         self.classes[class.index()].pin.is_some()
     }
@@ -57,7 +54,6 @@ impl Cluster {
     }
 
     /// Moves a pod on `node` to another class, once its volume is bound.
-    #[doc(hidden)]
     pub fn reclassify(&mut self, pod: PodKey, node: NodeId, class: ClassId) {
         if let Some(placed) = self.unbind(pod, node) {
             self.place(Placed { class, ..placed }, node);

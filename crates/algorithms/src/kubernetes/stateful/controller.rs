@@ -11,7 +11,6 @@ use crate::ids::ReplicaSetId;
 
 /// The desired state of a StatefulSet.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Spec {
     pub replicas: u32,
     /// The old revision, which pods with an ordinal below the partition keep.
@@ -24,14 +23,12 @@ pub struct Spec {
 
 /// An existing pod of the StatefulSet.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Member {
     pub revision: ReplicaSetId,
     pub readiness: Readiness,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Readiness {
     /// The pod has been ready for at least `minReadySeconds`.
     Available,
@@ -44,7 +41,6 @@ type Members = BTreeMap<u32, Member>;
 
 /// A decision of the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Step {
     /// Create a pod of this revision. [`Controller::admit`] gives its ordinal.
     Create(ReplicaSetId),
@@ -53,7 +49,6 @@ pub enum Step {
 }
 
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Controller {
     settings: StatefulSet,
     /// The pods that have been requested but that the control plane has not created yet. Maps each ordinal to its

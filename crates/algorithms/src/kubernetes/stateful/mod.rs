@@ -10,13 +10,11 @@
 mod controller;
 mod volume;
 
-#[doc(hidden)]
 pub use controller::{Controller, Member, Readiness, Spec, Step};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 pub use volume::FORCE_DETACH_TIMEOUT;
-#[doc(hidden)]
 pub use volume::{Claim, Wait};
 
 use crate::ids::ReplicaSetId;
@@ -66,7 +64,6 @@ impl StatefulSet {
 
     /// The number of pods that a release leaves on the old version: those below the partition, or all pods with
     /// `OnDelete`.
-    #[doc(hidden)]
     pub fn held_back(&self) -> u32 {
         match self.update {
             StatefulUpdate::RollingUpdate => self.partition,
@@ -143,7 +140,6 @@ pub enum VolumeScope {
 
 impl VolumeScope {
     /// The node label whose value is the same on all nodes that can use a volume.
-    #[doc(hidden)]
     pub fn topology_key(self) -> &'static str {
         match self {
             VolumeScope::Node => HOSTNAME_KEY,
@@ -153,7 +149,6 @@ impl VolumeScope {
     }
 
     /// Whether a node in `zone` of `region` could use a volume that was provisioned at `home`.
-    #[doc(hidden)]
     pub fn reaches(self, home: Place, region: RegionId, zone: ZoneId) -> bool {
         match self {
             VolumeScope::Region => home.region == region,
@@ -181,7 +176,6 @@ pub struct Stall {
 
 impl Stall {
     /// A stall that has not ended yet.
-    #[doc(hidden)]
     pub fn begin(replica_set: ReplicaSetId, ordinal: u32, reason: StallReason, from: Time) -> Stall {
         Stall { replica_set, ordinal, reason, from, until: None }
     }
@@ -203,8 +197,3 @@ pub enum StallReason {
     /// The pod is not created until the pod with the given lower ordinal is ready.
     Predecessor(u32),
 }
-
-#[doc(hidden)]
-pub use self::Stall as Holdup;
-#[doc(hidden)]
-pub use self::StallReason as HoldupReason;

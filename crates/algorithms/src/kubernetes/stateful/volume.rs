@@ -25,7 +25,6 @@ enum State {
 
 /// The volume operation that a scheduled pod is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Wait {
     /// The pod waits for its volume to be force-detached from a lost node, which happens at this time.
     Detach(Time),
@@ -33,7 +32,6 @@ pub enum Wait {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Claim {
     home: Option<Place>,
     state: State,

@@ -10,7 +10,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::stats::Histogram;
-use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::validation::refuse;
@@ -70,8 +70,6 @@ impl EstimateSettings for EnvoyGradient {
         refuse!(self.percentile > Ratio::ONE, "percentile", "must be at most 100%");
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(Controller {

@@ -20,7 +20,7 @@ pub use netflix::{Aimd, Gradient2, Vegas};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
-use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, strategies};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, strategies};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::metric_spec::{Kind, Reading};
@@ -59,13 +59,8 @@ pub struct Sample {
 
 /// The settings of a concurrency estimator: they validate themselves and build an [`Estimate`].
 pub trait EstimateSettings {
-    /// Validates the settings and returns any error as `field: message`.
-    fn check(&self) -> Result<(), String>;
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::validation::from_check(self.check())
-    }
+    /// Validates the settings.
+    fn validate(&self) -> Result<(), SettingsError>;
 
     /// Builds the estimator. The settings must have been validated.
     fn build(&self) -> Box<dyn Estimate>;
@@ -108,8 +103,6 @@ impl Settings for AdaptiveConcurrency {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn limits_concurrency(&self) -> bool {
         true

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
 
 use super::{Estimate, EstimateSettings, Sample};
 use crate::support::validation::refuse;
@@ -42,8 +42,6 @@ impl EstimateSettings for Aimd {
         refuse!(self.backoff >= Ratio::ONE, "backoff", "must be less than 100%, found {}", self.backoff);
         check_range(self.first, self.min, self.max)
     }
-
-    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(AimdLimit { settings: *self, limit: self.first })
@@ -111,8 +109,6 @@ impl EstimateSettings for Gradient2 {
         refuse!(self.long_run == 0, "long_run", "must be at least 1");
         check_range(self.first, self.min, self.max)
     }
-
-    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(GradientLimit { settings: *self, limit: self.first.into(), long: Mean::default() })
@@ -206,8 +202,6 @@ impl EstimateSettings for Vegas {
         refuse!(self.smoothing > Ratio::ONE, "smoothing", "must be at most 100%");
         check_range(self.first, 1, self.max)
     }
-
-    forward_check!();
 
     fn build(&self) -> Box<dyn Estimate> {
         Box::new(VegasLimit { settings: *self, limit: self.first.into(), fastest: None, calls: 0, jitter: None })

@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rate, SettingsError, SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::validation::refuse;
@@ -63,8 +63,6 @@ impl LimitSettings for TokenBucket {
         check(self.rate)
     }
 
-    forward_check!();
-
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)
     }
@@ -85,8 +83,6 @@ impl LimitSettings for LeakyBucket {
         }
         check(self.rate)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_rates(self.rate)

@@ -16,7 +16,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check, strategies};
+use sim_core::{Rate, SettingsError, SimDuration, Time, strategies};
 pub use window::{FixedWindow, SlidingWindow};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
@@ -40,13 +40,8 @@ dyn_clone::clone_trait_object!(Limit);
 
 /// The settings of a rate limiter: they validate themselves and build a [`Limit`].
 pub trait LimitSettings {
-    /// Validates the settings and returns any error as `field: message`.
-    fn check(&self) -> Result<(), String>;
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::validation::from_check(self.check())
-    }
+    /// Validates the settings.
+    fn validate(&self) -> Result<(), SettingsError>;
 
     /// Returns the candidate changes for `gameday advise`, with paths relative to these settings.
     fn levers(&self) -> Vec<CandidateChange> {
@@ -105,8 +100,6 @@ impl Settings for RateLimit {
     fn validate(&self) -> Result<(), SettingsError> {
         self.by.validate().map_err(|error| error.under("by"))
     }
-
-    forward_check!();
 
     fn needs_keys(&self) -> bool {
         self.per_key

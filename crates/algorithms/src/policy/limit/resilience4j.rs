@@ -7,7 +7,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::validation::refuse;
@@ -36,8 +36,6 @@ impl LimitSettings for Cycles {
         refuse!(self.period == SimDuration::ZERO, "period", "must be longer than 0s");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.period)

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, SimDuration, Time, forward_check};
+use sim_core::{SettingsError, SimDuration, Time};
 
 use super::{Limit, LimitSettings};
 use crate::support::validation::refuse;
@@ -45,8 +45,6 @@ impl LimitSettings for FixedWindow {
         check(self.limit, self.window)
     }
 
-    forward_check!();
-
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)
     }
@@ -61,8 +59,6 @@ impl LimitSettings for SlidingWindow {
     fn validate(&self) -> Result<(), SettingsError> {
         check(self.limit, self.window)
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         super::other_limits(self.limit, self.window)

@@ -66,7 +66,6 @@ impl Connections {
 
 impl<W: Watch> Group<W> {
     /// Makes the members communicate over TCP connections.
-    #[doc(hidden)]
     pub fn connect(&mut self) {
         let count = self.hosts.len();
         self.connections.links = vec![vec![Default::default(); count]; count];
@@ -74,7 +73,6 @@ impl<W: Watch> Group<W> {
     }
 
     /// Replaces the impairment of one direction of a connected group. Returns false if it had none and has none.
-    #[doc(hidden)]
     pub fn impair(&mut self, from: MemberId, to: MemberId, impairment: Impairment) -> bool {
         let current = &mut self.connections.impairments[from.index()][to.index()];
         if current.is_none() && impairment.is_none() {
@@ -88,27 +86,23 @@ impl<W: Watch> Group<W> {
     }
 
     /// Whether a command that is forwarded now would only take the usual latency, so that the caller can deliver it.
-    #[doc(hidden)]
     pub fn forwards_freely(&self, from: MemberId, to: MemberId) -> bool {
         let is_clear = !self.connections.are_inspected || self.is_clear(StreamId { from, to, is_for_entries: false });
         is_clear && !self.is_paused(to)
     }
 
     /// Sends a command from a follower to its leader. `next_forwarded` returns it later, unless it is lost.
-    #[doc(hidden)]
     pub fn forward(&mut self, from: MemberId, to: MemberId, command: u64) {
         let id = StreamId { from, to, is_for_entries: false };
         self.use_stream(id, |stream, path| stream.send(path, Cargo::Command(command)));
     }
 
     /// Returns the next forwarded command that has arrived, with its receiver.
-    #[doc(hidden)]
     pub fn next_forwarded(&mut self) -> Option<(MemberId, u64)> {
         self.connections.commands.pop_front()
     }
 
     /// Whether loss or delay could keep heartbeats from a follower for an election timeout.
-    #[doc(hidden)]
     pub fn may_miss_heartbeats(&self) -> bool {
         if !self.connections.are_inspected {
             return false;

@@ -20,14 +20,12 @@ pub(super) struct Pause {
 
 impl<W: Watch> Group<W> {
     /// Whether a member's process is paused.
-    #[doc(hidden)]
     #[inline]
     pub fn is_paused(&self, id: MemberId) -> bool {
         self.pauses.iter().any(|pause| pause.member == id)
     }
 
     /// Pauses a running member. It ignores the inputs of `step` until it resumes.
-    #[doc(hidden)]
     pub fn pause(&mut self, id: MemberId) {
         if self.is_paused(id) || !self.hosts[id.index()].is_up {
             return;
@@ -42,7 +40,6 @@ impl<W: Watch> Group<W> {
     }
 
     /// Ends the pause of a member, if it has one.
-    #[doc(hidden)]
     pub fn resume(&mut self, id: MemberId) {
         let Some(index) = self.pauses.iter().position(|pause| pause.member == id) else { return };
         let pause = self.pauses.remove(index);

@@ -46,7 +46,6 @@ impl Transfers {
 impl<W: Watch> Group<W> {
     /// Gives the members of a connected group a state of `bytes`, which a new member can only get as a snapshot. The
     /// rates are in bytes per second.
-    #[doc(hidden)]
     pub fn load_state(&mut self, bytes: u64, send_rate: f64, restore_rate: f64) {
         self.transfers = Some(Transfers { send_rate, restore_rate, latest: vec![None; self.hosts.len()] });
         self.connections.are_inspected = true;

@@ -87,7 +87,7 @@ struct RaftTrial<W> {
 /// or a violation.
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
-    settings.raft.check().expect("the settings are valid");
+    settings.raft.validate().expect("the settings are valid");
     let seed = plan.seed;
     let members = plan.members;
     let rng = RequestRng::new(plan.seed).branch(0);

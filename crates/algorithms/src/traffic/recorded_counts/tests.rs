@@ -173,7 +173,7 @@ fn arrivals_within_an_interval_are_independent() {
 #[test]
 fn a_start_offset_beyond_the_recording_is_rejected() {
     let context = context(&[1, 2]);
-    assert_eq!(settings(1.0, SimDuration::from_millis(19)).check(&context), Ok(()));
-    let error = settings(1.0, SimDuration::from_millis(20)).check(&context).unwrap_err();
+    assert_eq!(settings(1.0, SimDuration::from_millis(19)).validate(&context), Ok(()));
+    let error = settings(1.0, SimDuration::from_millis(20)).validate(&context).unwrap_err().to_string();
     assert_eq!(error, "from: must be before the end of \"log.csv\" (20ms)");
 }

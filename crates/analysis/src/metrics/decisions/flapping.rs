@@ -4,7 +4,7 @@ use gameday_engine::measure::cluster::Scaling;
 use gameday_engine::measure::{Measure, ServiceMeter};
 use gameday_spec::layout::Layout;
 use models::cluster::ReplicaSetId;
-use models::spec::Autoscaler;
+use models::scale::Autoscaler;
 use models::world::Gauge;
 use sim_core::stats::mean;
 use sim_core::{SimDuration, Time};

@@ -6,12 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_spec::layout::{Caller, Layout};
 use gameday_spec::schema::{Action, Service};
-use models::chaos::FaultId;
+use models::chaos::{FaultId, Impact};
 use models::cluster::{Command, DelayedCommand, RefusedEvictions};
 use models::place::NodeId;
 use models::self_healing::Cause;
 use models::service::ServiceId;
-use models::spec::Impact;
 use sim_core::dist::Recordings;
 use sim_core::harm::Harm;
 use sim_core::order::Order;

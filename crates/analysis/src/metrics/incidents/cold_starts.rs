@@ -5,8 +5,8 @@
 
 use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
+use models::scale::Autoscaler;
 use models::service::ServiceId;
-use models::spec::Autoscaler;
 use sim_core::Time;
 
 use super::backlog::Backlog;

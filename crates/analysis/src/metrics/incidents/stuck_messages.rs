@@ -6,8 +6,8 @@
 //! Not detected: a few messages that keep failing while others are processed.
 
 use gameday_spec::layout::Layout;
+use models::component::Component;
 use models::requests::attribution::Mechanism;
-use models::spec::Component;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 

@@ -6,11 +6,10 @@ use std::ops::Range;
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
 use gameday_spec::validate::nested_use;
-use models::component::ComponentId;
+use models::component::{ComponentId, ComponentProperties};
 use models::metric_spec;
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
-use models::spec::ComponentProperties;
 use models::world::Gauge;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::Evidence;

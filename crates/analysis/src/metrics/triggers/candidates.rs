@@ -11,7 +11,7 @@ use models::requests::workload::WorkloadId;
 use models::rollout::Phase;
 use models::self_healing::{Affected, Cause, Recovery};
 use models::service::ServiceId;
-use models::spec::Arrivals;
+use models::traffic::Arrivals;
 use sim_core::harm::Harm;
 use sim_core::root_cause::Evidence;
 use sim_core::trigger::Event;

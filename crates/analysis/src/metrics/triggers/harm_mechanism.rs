@@ -1,11 +1,10 @@
 //! Classifies how an event can cause harm, and judges whether an incident shows the symptoms of that mechanism.
 
 use gameday_spec::schema::{Scenario, Version};
-use models::chaos::{Named, Settings};
+use models::chaos::{Impact, Named, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Kind, Part};
 use models::service::ServiceId;
-use models::spec::Impact;
 use sim_core::harm::Harm;
 
 use super::search_scope::{Involvement, Scope};

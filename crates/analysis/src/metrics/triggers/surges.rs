@@ -4,8 +4,7 @@
 //! increase is over. Recorded and bursty arrivals have no such increases.
 
 use gameday_spec::schema::{Scenario, Workload};
-use models::spec::Arrivals;
-use models::traffic::{Profile, Shape};
+use models::traffic::{Arrivals, Profile, Shape};
 use sim_core::digits::grouped;
 use sim_core::order::Order;
 use sim_core::trigger::Event;

@@ -12,8 +12,8 @@ use gameday_spec::Loaded;
 use gameday_spec::text::Source;
 use models::balance::Balancer;
 use models::check::Ledger;
-use models::spec::CallPolicy;
-use models::spec::Component;
+use models::component::Component;
+use models::policy::CallPolicy;
 use models::world::World;
 use sim_core::{Seed, Sim, SimDuration, Time};
 

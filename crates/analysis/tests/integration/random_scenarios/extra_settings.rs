@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
-use models::spec::Component;
+use models::component::Component;
 use sim_core::{Draw, RequestRng};
 
 const SERVICE_SETTINGS: &[&str] = &[

@@ -1,8 +1,7 @@
 //! Searches the candidate changes of `gameday advise` for the best fix, within a limited number of simulation runs.
 //!
 //! Each candidate is screened alone, and successive halving drops the worse half until a few remain. The best are then
-//! tested with larger steps and in combination. Ranking and selection picks the winner, as in
-//! [tuning](mod@crate::study::tune).
+//! tested with larger steps and in combination. Ranking and selection picks the winner.
 
 use std::io;
 
@@ -14,12 +13,12 @@ use super::INDIFFERENCE;
 use super::candidate_order::Ordered;
 use super::candidates::{Offers, offered};
 use super::criteria::{Criteria, Score};
+use super::race::{FIRST_STAGE, PROBABILITY, REPLICATIONS_MAX};
 use super::ranking::LISTED;
 use super::release_promotion_check::Controls;
 use super::report::{Reason, Rejection};
 use super::runner::{Runner, path, same_paths};
-use crate::study::tune::FIRST_STAGE;
-use crate::study::{Level, Search};
+use crate::study::Level;
 
 /// The number of top candidate changes that are also tested in pairs.
 const PAIRED: usize = 4;
@@ -289,14 +288,13 @@ impl<'a> CandidateSearch<'a> {
         let mut finalists = self.best(finalists, FINALISTS);
         let Some(top) = finalists.first().map(|first| self.score(*first).tier) else { return Ok(None) };
         finalists.retain(|point| self.score(*point).tier == top);
-        let search = Search::default();
         let affordable = u64::from(self.most(&finalists)) + self.left() / all;
-        let search = Search { cap: affordable.min(search.cap.into()) as u32, ..search };
-        let selected = self.runner.race(|race| race.select(&finalists, &search))?;
+        let cap = affordable.min(REPLICATIONS_MAX.into()) as u32;
+        let selected = self.runner.race(|race| race.select(&finalists, cap))?;
         self.extend(&[], self.most(&finalists))?;
         let is_upheld = |best: &usize| self.score(*best).helps() && self.score(*best).tier == top;
         let is_sure = selected.is_some_and(|(best, rivals)| rivals.is_empty() && best.as_ref().is_some_and(is_upheld));
-        Ok(is_sure.then_some(search.probability))
+        Ok(is_sure.then_some(PROBABILITY))
     }
 
     /// The tested candidates that are unsafe or failed to run. Those that improve the goal most come first.

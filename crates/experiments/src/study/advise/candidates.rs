@@ -61,12 +61,6 @@ pub(super) enum State {
 }
 
 impl Candidates {
-    /// Loads all candidates, and returns the study of those that are not rejected.
-    pub fn into_study(mut self, stop: &AtomicBool) -> Study {
-        self.load_all(stop);
-        Study { plan: self.configs.plan, configurations: self.configs.configurations }
-    }
-
     /// Builds the candidate list from `study`, whose first configuration is the baseline and whose others are candidate
     /// changes.
     pub fn new(study: Study, request: &Request) -> Candidates {

@@ -6,8 +6,8 @@ use gameday_analysis::Template;
 use gameday_spec::Loaded;
 use gameday_spec::schema::{Release, Scenario, Service};
 use gameday_spec::text::Diagnostics;
+use models::component::Component;
 use models::rollout::Rollout;
-use models::spec::Component;
 
 use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study};
 

@@ -64,7 +64,6 @@ const CHECKING: Effort = Effort { checks_itself: true, ..RANKING };
 const DECIDING: Effort = Effort { for_verdict: FULL_EFFORT.for_verdict / 5, ..CHECKING };
 
 /// The result of [`next_nine`].
-#[doc(hidden)]
 pub struct Ladder {
     pub without_change: EstimatedDesign,
     /// The single changes that help, best first.
@@ -92,7 +91,6 @@ struct Search<'a> {
 /// # Errors
 ///
 /// If the scenario is invalid or overloads the simulator, or if no value of one of the factors is valid.
-#[doc(hidden)]
 pub fn next_nine(
     template: &Template,
     own: &[Factor],

@@ -16,10 +16,10 @@ use super::INDIFFERENCE;
 use super::candidate_search::CandidateSearch;
 use super::configurations::Size;
 use super::criteria::{Score, Tier};
+use super::race::FIRST_STAGE;
 use super::report::{ExtraCost, Mitigation, Outcome};
 use super::runner::same_paths;
 use crate::study::analyse::{against, analyse};
-use crate::study::tune::FIRST_STAGE;
 use crate::study::{Plan, Sample};
 
 /// The maximum number of changes to recommend.

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use gameday_analysis::assessment::{Assessment, Evidence, assess};
 use gameday_spec::layout::each_call;
 use gameday_spec::schema::Scenario;
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 
 use super::configurations::ConfigurationSet;
+use super::race::Race;
 use crate::study::execute::assessment;
-use crate::study::tune::Race;
 use crate::study::{Level, Sample, Work};
 
 /// Runs candidate configurations, and holds the metric values of each replication.

@@ -39,7 +39,6 @@ pub fn file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> Stri
 
 /// Like [`file_diff`], but safe to show. `git apply --unidiff-zero` takes it, unless a part of a line is hidden.
 /// A plain `git apply` refuses it, if `with_guard` finds a line for that.
-#[doc(hidden)]
 pub fn redacted_file_diff(file: &Path, old: Option<&str>, new: &str, root: &Path) -> String {
     let old_text = old.unwrap_or_default();
     with_header(&with_guard(redacted_hunks(old_text, new), old_text, new), file, old.is_none(), root)
@@ -63,7 +62,6 @@ fn with_guard(hunks: String, old: &str, new: &str) -> String {
 }
 
 /// The lines of a [redacted diff](redacted_file_diff) that are of interest to a reader.
-#[doc(hidden)]
 pub fn shown_lines(diff: &str) -> Vec<&str> {
     let mut shown = Vec::new();
     let mut lines = diff.lines();

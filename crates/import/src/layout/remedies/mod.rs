@@ -90,14 +90,12 @@ impl Target {
 
 impl Snapshot {
     /// Whether the pods of `service` have no port and no Service, so that a request to them can only be invented.
-    #[doc(hidden)]
     pub fn has_no_port(&self, service: &str) -> bool {
         let system = &self.imported.system;
         system.workload(service).is_some_and(|workload| system.has_no_port(workload))
     }
 
     /// Whether the files give the workload `service` no pod. The import then gives it one.
-    #[doc(hidden)]
     pub fn is_scaled_to_zero(&self, service: &str) -> bool {
         let system = &self.imported.system;
         system.workload(service).is_some_and(|own| own.replicas == 0)
@@ -105,7 +103,6 @@ impl Snapshot {
     }
 
     /// Where the setting that `remedy` changes is written or belongs. Without a remedy, where the workload is.
-    #[doc(hidden)]
     pub fn place_of(&self, service: &str, remedy: Option<Remedy>) -> Option<Location> {
         let change = remedy.and_then(|remedy| ObjectChange::of(remedy, service, self, Objects::of(self)));
         let own = || self.imported.system.workload(service)?.origins.of("").find_map(|own| own.location()).cloned();

@@ -50,7 +50,6 @@ pub(super) fn resolve(targets: &mut [Target]) {
 impl Target {
     /// A message for each dependency that the files do not have, in place of one that they had for the `old` version.
     /// One that is only added can be in another repository.
-    #[doc(hidden)]
     pub fn broken_dependencies(&self, old: &Target) -> Vec<String> {
         let [before, now] = [old, self].map(|target| &target.dependencies);
         let is_kept = |object: &Object| now.resolved.iter().any(|other| other.may_be(object));

@@ -129,7 +129,6 @@ impl Target {
     }
 
     /// What differs from the `old` version of this target, and no rendering shows.
-    #[doc(hidden)]
     pub fn unread_changes(&self, old: &Target) -> BTreeSet<String> {
         let [own, theirs] = [self, old].map(Target::unread);
         let differs = |record: &&Unfollowed| !own.contains(record) || !theirs.contains(record);

@@ -118,13 +118,11 @@ impl Target {
     }
 
     /// Whether all objects of this target declare other targets.
-    #[doc(hidden)]
     pub fn only_declares_others(&self) -> bool {
         self.has_children && !self.reads_other_files() && self.render().is_ok_and(|inputs| inputs.files.is_empty())
     }
 
     /// Whether this is only what remains of the `old` target, after a deployer or an overlay has stopped referring to it.
-    #[doc(hidden)]
     pub fn is_left_over_from(&self, old: &Target) -> bool {
         let inner = old.declared_in.iter().filter(|file| !old.starts.contains(file));
         let inner = BTreeSet::from_iter(inner.map(|file| old.relative(file)));
@@ -132,13 +130,11 @@ impl Target {
     }
 
     /// The name without the number that tells the target from another, as `main` for `main-2`.
-    #[doc(hidden)]
     pub fn unnumbered_name(&self) -> &str {
         self.shared_name.as_ref().unwrap_or(&self.name)
     }
 
     /// The target's chart, overlay or manifests, its values files and the file that declares it, relative to its root.
-    #[doc(hidden)]
     pub fn named_files(&self) -> BTreeSet<String> {
         let paths = self.sources.iter().flat_map(|source| source.path().into_iter().chain(source.values_files()));
         let paths = paths.chain(self.is_declared().then_some(&self.declaring_file));
@@ -151,7 +147,6 @@ impl Target {
     }
 
     /// Whether its name says that this target is for staging or development.
-    #[doc(hidden)]
     pub fn is_before_production(&self) -> bool {
         matches!(self.stage(), Stage::Staging | Stage::Development)
     }

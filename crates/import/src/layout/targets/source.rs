@@ -189,7 +189,6 @@ pub(super) fn redacted_command(words: &[String]) -> String {
 
 /// Whether the first word of a render command is only a name or a path, and so can be shown. By mistake, it can be a
 /// whole command line, or a variable such as `TOKEN=value`.
-#[doc(hidden)]
 pub fn is_program_name(word: &str) -> bool {
     word.chars().all(|letter| letter.is_alphanumeric() || r"._-/\".contains(letter))
 }

@@ -6,9 +6,9 @@
 //! candidates by the evidence from the run.
 
 use models::amount::Amount;
-use models::spec::Autoscaler;
-use models::spec::CallPolicy;
-use models::spec::{Component, ComponentLimit, Relief};
+use models::component::{Component, ComponentLimit, Relief};
+use models::policy::CallPolicy;
+use models::scale::Autoscaler;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Cores, SimDuration};
 

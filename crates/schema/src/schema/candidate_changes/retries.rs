@@ -3,7 +3,7 @@
 //! Chaos Monkey kills another pod in each replication. A retry on one call then hides a tenth of the harm, which is too
 //! little to measure, and no combination of three such retries is enough.
 
-use models::spec::CallPolicy;
+use models::policy::CallPolicy;
 use sim_core::strategy::CandidateChange;
 
 use crate::schema::{Scenario, walk};

@@ -1,6 +1,6 @@
 //! Tests of the shorthand forms of cluster settings, in files, `--set` and `explain`.
 
-use models::spec::Autoscaler;
+use models::scale::Autoscaler;
 
 use super::*;
 use crate::schema::Scenario;

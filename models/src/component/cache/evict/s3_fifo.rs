@@ -9,7 +9,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 
@@ -42,8 +42,6 @@ impl Settings for S3Fifo {
         refuse!(self.small >= Ratio::ONE, "small", "must be less than 100%, to leave space for the main queue");
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         Box::new(Queues {

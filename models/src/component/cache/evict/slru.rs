@@ -10,7 +10,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, forward_check};
+use sim_core::SettingsError;
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
 
@@ -38,8 +38,6 @@ impl Settings for Slru {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         let segment = (capacity / u64::from(self.segments)).max(1);

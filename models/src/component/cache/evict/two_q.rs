@@ -9,7 +9,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
 
@@ -36,8 +36,6 @@ impl Settings for TwoQ {
         refuse!(self.incoming >= Ratio::ONE, "incoming", "must be less than 100%, to leave space for the main list");
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, capacity: u64, _: u64) -> Box<dyn Evict> {
         let remembered = if self.remembered == Ratio::ZERO { 0 } else { part(capacity, self.remembered) };

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, forward_check};
+use sim_core::{Ratio, SettingsError};
 
 use super::slru::Segments;
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
@@ -46,8 +46,6 @@ impl Settings for WTinyLfu {
         refuse!(self.window >= Ratio::ONE, "window", "must be less than 100%, to leave space for the main area");
         Ok(())
     }
-
-    forward_check!();
 
     fn build(&self, capacity: u64, entries: u64) -> Box<dyn Evict> {
         let main = capacity - part(capacity, self.window);

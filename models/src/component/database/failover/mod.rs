@@ -34,20 +34,18 @@ pub use raft::Raft;
 pub use redis_cluster::RedisCluster;
 use sim_core::{RequestRng, SettingsError, Time};
 
-use super::CopyId;
 #[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::database::Failover;
+pub use self::clients::Clients;
+pub use self::fencing::Fencing;
+pub use self::kinds::Failover;
+pub use self::sentinel::Sentinel;
+use super::CopyId;
 
 /// The settings of a failover strategy.
 pub trait Settings {
     /// Checks the settings. The error text has the form `field: message`.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check())
+        Ok(())
     }
 
     /// Returns the name of the `Store` component that holds the leader lock, if a store elects the leader.
@@ -66,7 +64,6 @@ pub trait Settings {
     }
 
     /// Returns the other parts of the failover. The default is an ideal failover.
-    #[doc(hidden)]
     fn preset(&self) -> Preset {
         Preset::default()
     }
@@ -84,7 +81,6 @@ pub trait Promote: DynClone {
     fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict;
 
     /// Whether the failover is so far along that it goes on even if the leader returns.
-    #[doc(hidden)]
     fn goes_ahead(&self, _now: Time) -> bool {
         false
     }

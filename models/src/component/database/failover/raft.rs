@@ -12,7 +12,7 @@ use gameday_algorithms::raft::group::{Group, GroupSettings};
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time};
 
 use super::preset::{EmptyLeader, Preset, Rejoin};
 use super::{Promote, Settings, Verdict, View};
@@ -43,8 +43,6 @@ impl Settings for Raft {
         refuse!(longest >= AGE / 10, "election_timeout", "the upper bound must be less than 1min, got {longest}");
         Ok(())
     }
-
-    forward_check!();
 
     fn hands_over(&self) -> bool {
         true

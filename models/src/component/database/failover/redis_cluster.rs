@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time};
 
 use super::clients::Clients;
 use super::fencing::Fencing;
@@ -93,8 +93,6 @@ impl Settings for RedisCluster {
             _ => Ok(()),
         }
     }
-
-    forward_check!();
 
     fn shards_min(&self) -> u16 {
         3

@@ -16,7 +16,7 @@
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Draw, RequestRng, SettingsError, SimDuration, Time};
 
 use super::clients::Clients;
 use super::fencing::Fencing;
@@ -81,8 +81,6 @@ impl Settings for Sentinel {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn preset(&self) -> Preset {
         Preset {

@@ -8,7 +8,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, forward_check, metric};
+use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, metric};
 
 use super::single_leader::SingleLeader;
 use super::{Replicate, Settings};
@@ -207,8 +207,6 @@ impl Settings for Leader {
         self.persistence.iter().try_for_each(Persistence::validate).map_err(|error| error.within("persistence"))?;
         self.failover.validate().map_err(|error| error.within("failover"))
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let mut candidates = Vec::new();

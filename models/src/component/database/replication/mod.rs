@@ -14,23 +14,19 @@ pub use quorum::Quorum;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time};
 
+#[allow(clippy::disallowed_types, reason = "the released path")]
+pub use self::kinds::Replication;
+pub use self::leader::Leader;
 use super::CopyId;
 use super::failover::clients::Client;
 use super::members::Members;
 use crate::component::{AccessContext, EligibleReplicas, Env, Reading};
-#[allow(clippy::disallowed_types, reason = "the released path")]
-pub use crate::released::database::{Leader, Replication};
 use crate::requests::attribution::ReplicationLag;
 
 /// The settings of a replication strategy.
 pub trait Settings {
     /// Checks the settings. The error text has the form `field: message`.
-    fn check(&self) -> Result<(), String>;
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check())
-    }
+    fn validate(&self) -> Result<(), SettingsError>;
 
     /// Returns the changes to these settings that `gameday advise` may try, with paths relative to the settings.
     fn levers(&self) -> Vec<CandidateChange> {
@@ -147,97 +143,78 @@ pub trait Replicate: DynClone {
     }
 
     /// Called when a replica that was not [whole](Self::is_whole) has received a copy of the shard.
-    #[doc(hidden)]
     fn finish_copy(&mut self, _now: Time, _copy: CopyId) {}
 
     /// Returns how long a replica waits before it starts to receive a copy.
-    #[doc(hidden)]
     fn copy_delay(&self) -> SimDuration {
         SimDuration::ZERO
     }
 
     /// Whether a replica whose process has exited stays a member. `has_volume` is false if its disk is gone.
-    #[doc(hidden)]
     fn keeps_place(&self, _copy: CopyId, has_volume: bool) -> bool {
         has_volume
     }
 
     /// Called when a member returns with a new, empty disk.
-    #[doc(hidden)]
     fn wipe(&mut self, _copy: CopyId) {}
 
     /// Returns the writes that a replica has to apply next.
-    #[doc(hidden)]
     fn unapplied(&self, _now: Time, _copy: CopyId) -> Option<Batch> {
         None
     }
 
     /// Called when a replica has applied that many of its [`unapplied`](Self::unapplied) writes.
-    #[doc(hidden)]
     fn applied(&mut self, _now: Time, _copy: CopyId, _writes: u64) {}
 
     /// Returns a replica that has just been sent a ping.
-    #[doc(hidden)]
     fn take_ping(&mut self) -> Option<CopyId> {
         None
     }
 
     /// Called when a replica has found time to answer a ping.
-    #[doc(hidden)]
     fn answer_ping(&mut self, _now: Time, _copy: CopyId) {}
 
     /// Whether the leaders of the other shards watch this one, so that their state matters to it.
-    #[doc(hidden)]
     fn is_watched_by_other_shards(&self) -> bool {
         false
     }
 
     /// Like [`answers`](Self::answers), for a client that may have a connection of its own.
-    #[doc(hidden)]
     fn route(&mut self, env: &Env<'_, '_>, members: &Members, _client: Client, writes: bool) -> EligibleReplicas {
         self.answers(env.now, members, writes)
     }
 
     /// Called when a call that was [routed](Self::route) has failed.
-    #[doc(hidden)]
     fn call_failed(&mut self, _now: Time, _members: &Members, _client: Client, _writes: bool, _outcome: Outcome) {}
 
     /// Returns the time before which the connection of a task's caller holds up its call.
-    #[doc(hidden)]
     fn delivers_from(&self, _env: &Env<'_, '_>, _user: &AccessContext) -> Time {
         Time::ZERO
     }
 
     /// Called when the process of a replica of any service has exited.
-    #[doc(hidden)]
     fn process_ended(&mut self, _env: &Env<'_, '_>, _replica: ReplicaId) {}
 
     /// Called before the run with the size of a write.
-    #[doc(hidden)]
     fn set_record_size(&mut self, _size: Bytes) {}
 
     /// Called before the run if fresh reads must notice lost writes.
-    #[doc(hidden)]
     fn keep_history(&mut self) {}
 
     /// Whether the leader has a follower to which it can hand its leadership.
-    #[doc(hidden)]
     fn can_switch_over(&self, _now: Time) -> bool {
         false
     }
 
     /// Called when an operator asks a replica to hand its leadership to a follower.
-    #[doc(hidden)]
     fn switch_over(&mut self, _env: &mut Env<'_, '_>, _members: &Members, _copy: CopyId) {}
 
     /// Returns the leader, even if it is down.
-    #[doc(hidden)]
     fn leader(&self) -> Option<CopyId> {
         None
     }
 
     /// Returns how long each former leader has accepted writes beside its successor, with the index of that metric.
-    #[doc(hidden)]
     fn unfinished(&self, _now: Time) -> Vec<(u8, SimDuration)> {
         Vec::new()
     }
@@ -252,7 +229,6 @@ pub trait Replicate: DynClone {
 dyn_clone::clone_trait_object!(Replicate);
 
 /// The writes that a replica has received and not applied.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Batch {
     /// When the replica should start. `writes` is 0 if the first of them is still on its way.

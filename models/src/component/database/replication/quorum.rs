@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, metric};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, metric};
 
 use super::super::CopyId;
 use super::super::leaderless::{LeaderlessState, LinkDelays};
@@ -75,8 +75,6 @@ impl Settings for Quorum {
         refuse!(self.read == 0, "read", "must be at least 1");
         Ok(())
     }
-
-    forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
         let merged = || CandidateChange::new("conflicts", "Merge", "merging of conflicting writes");

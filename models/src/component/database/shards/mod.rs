@@ -58,13 +58,8 @@ impl Default for Sharding {
 /// The settings of a sharding strategy.
 pub trait Settings {
     /// Checks the settings. The error text has the form `field: message`.
-    fn check(&self) -> Result<(), String> {
-        Ok(())
-    }
-
-    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        gameday_algorithms::support::validation::from_check(self.check())
+        Ok(())
     }
 
     /// Whether the strategy rebalances data between shards automatically. If so, [`Shards::due`] is polled

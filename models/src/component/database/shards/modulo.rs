@@ -8,7 +8,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, Time, forward_check};
+use sim_core::{SettingsError, Time};
 
 use super::range_table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
@@ -35,8 +35,6 @@ impl Settings for Modulo {
     fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)
     }
-
-    forward_check!();
 
     fn shards(&self, _: u16) -> u16 {
         self.shards

@@ -11,7 +11,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, Time, forward_check};
+use sim_core::{SettingsError, Time};
 
 use super::range_table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
@@ -36,8 +36,6 @@ impl Settings for Slots {
     fn validate(&self) -> Result<(), SettingsError> {
         check_shards(self.shards, self.empty)
     }
-
-    forward_check!();
 
     fn moves(&self) -> bool {
         true

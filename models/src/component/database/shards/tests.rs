@@ -144,15 +144,15 @@ fn hot_range_splits_only_if_the_split_divides_its_load() {
 
 #[test]
 fn invalid_shard_settings_are_rejected() {
-    let refused = |settings: &dyn Settings| settings.check().unwrap_err();
+    let refused = |settings: &dyn Settings| settings.validate().unwrap_err().to_string();
     assert_eq!(refused(&Slots { shards: 0, empty: 0 }), "shards: must be at least 1");
     assert_eq!(refused(&Slots { shards: 300, empty: 0 }), "shards: must be at most 256, got 300");
     let all_empty = Modulo { shards: 2, empty: 2, hashed: true };
     assert_eq!(refused(&all_empty), "empty: must be less than `shards` (2), so that a shard holds the data");
     let settings: Ranges = crate::test_settings::read("(shards: 3, split: Stepping(), balance: BySize())").unwrap();
-    assert_eq!(settings.check(), Ok(()));
+    assert_eq!(settings.validate(), Ok(()));
     for wrong in ["max_size: \"0B\"", "split: Stepping(flush_size: \"0B\")", "balance: BySize(range_size: \"0B\")"] {
         let settings: Ranges = crate::test_settings::read(&format!("(shards: 3, {wrong})")).unwrap();
-        assert!(settings.check().unwrap_err().starts_with(wrong.split(':').next().unwrap()));
+        assert!(settings.validate().unwrap_err().to_string().starts_with(wrong.split(':').next().unwrap()));
     }
 }

@@ -123,7 +123,6 @@ pub enum Verdict {
 }
 
 /// One round of checks, with the settings that decide what follows from it.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Measurement {
     pub at: Time,

@@ -12,7 +12,7 @@ mod state_machine;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{SettingsError, SimDuration, forward_check};
+use sim_core::{SettingsError, SimDuration};
 use state_machine::CanaryRollout;
 
 use super::analysis::{Analysis, Demand};
@@ -148,8 +148,6 @@ impl Settings for Canary {
         sync::check_deadline(self.progress_deadline, self.min_ready)?;
         Analysis::check_in("analysis", self.analysis.as_ref())
     }
-
-    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         self.min_ready

@@ -145,7 +145,3 @@ impl Ladder {
         }
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `StepWeights`")]
-pub use self::StepWeights as Rungs;

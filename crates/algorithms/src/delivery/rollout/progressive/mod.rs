@@ -10,7 +10,7 @@ pub mod ladder;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration, Time};
 
 use self::ladder::{Ladder, StepWeights, TOTAL_WEIGHT};
 use super::analysis::{Check, Demand, Measured, Measurement};
@@ -139,8 +139,6 @@ impl Settings for Progressive {
         refuse!(self.checks.is_empty(), "checks", "must contain at least one check");
         Check::check_all(&self.checks)
     }
-
-    forward_check!();
 
     fn min_ready(&self) -> SimDuration {
         SimDuration::ZERO

@@ -75,15 +75,15 @@ fn no_probe_starts_while_one_is_running_and_each_result_change_is_reported_once(
 fn invalid_probe_settings_are_rejected() {
     let defaults = ProbeSettings::default();
     let twice = ProbeSettings { success_threshold: 2, ..defaults.clone() };
-    assert_eq!(defaults.check(ProbeKind::Startup), Ok(()));
-    assert_eq!(twice.check(ProbeKind::Deep), Ok(()));
+    assert_eq!(defaults.validate(ProbeKind::Startup), Ok(()));
+    assert_eq!(twice.validate(ProbeKind::Deep), Ok(()));
     for (field, kind, settings) in [
         ("success_threshold", ProbeKind::Liveness, twice),
         ("period", ProbeKind::Readiness, ProbeSettings { period: SimDuration::ZERO, ..defaults.clone() }),
         ("timeout", ProbeKind::Readiness, ProbeSettings { timeout: SimDuration::ZERO, ..defaults.clone() }),
         ("failure_threshold", ProbeKind::Deep, ProbeSettings { failure_threshold: 0, ..defaults.clone() }),
     ] {
-        let error = settings.check(kind).expect_err(field);
+        let error = settings.validate(kind).expect_err(field).to_string();
         assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
     let read: ProbeSettings = crate::test_settings::read("(period: \"5s\")").unwrap();

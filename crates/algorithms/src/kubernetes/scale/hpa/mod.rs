@@ -30,7 +30,7 @@ pub mod usage;
 pub(super) use metric::target;
 pub use metric::{Metric, ResourceMetric};
 
-pub use crate::released::scale::Hpa;
+pub use self::settings::Hpa;
 
 /// The target CPU utilisation of an HPA that has no metrics configured, as a percentage of the CPU request.
 pub const CPU_UTILIZATION: i32 = 80;

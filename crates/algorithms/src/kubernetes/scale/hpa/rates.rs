@@ -100,6 +100,3 @@ pub fn limit_without_behavior(current: u32, desired: u32, bounds: Bounds) -> (u3
         (desired, Reason::DesiredWithinRange)
     }
 }
-
-#[doc(hidden)]
-pub use self::limit_without_behavior as limit_plainly;

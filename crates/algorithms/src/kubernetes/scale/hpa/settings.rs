@@ -3,7 +3,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use super::behavior::{Behavior, ScalingRules};
 use super::calculator::{Calculator, Tolerances};
@@ -159,30 +159,6 @@ impl Hpa {
             sync_period: self.sync_period,
         }
     }
-
-    /// The same as [`Settings::needs`], whose result does not borrow these settings.
-    pub(crate) fn owned_needs(&self) -> Vec<(String, Need<'static>)> {
-        let mut needs = Vec::new();
-        if self.cpu.is_some() || (self.memory.is_none() && self.metrics.is_empty()) {
-            needs.push((if self.cpu.is_some() { "cpu" } else { "" }.to_owned(), Need::RequestedCpu));
-        }
-        needs.extend(self.memory.map(|_| ("memory".to_owned(), Need::Memory)));
-        for (index, metric) in self.metrics.iter().enumerate() {
-            let place = format!("metrics[{index}]");
-            match metric {
-                Metric::Cpu { utilization: Some(_), .. } => needs.push((place, Need::RequestedCpu)),
-                Metric::Memory { .. } => needs.push((place, Need::Memory)),
-                Metric::Object { signal, .. } | Metric::External { signal, .. } => {
-                    needs.push((format!("{place}.signal"), Need::Signal(signal.clone())));
-                }
-                // Skip container metrics, because the inputs that they need depend on the named container.
-                // `resource_metrics` reports those metrics instead.
-                Metric::ContainerCpu { .. } | Metric::ContainerMemory { .. } => {}
-                Metric::Cpu { .. } | Metric::Requests { .. } | Metric::InFlight { .. } => {}
-            }
-        }
-        needs
-    }
 }
 
 impl Settings for Hpa {
@@ -197,8 +173,6 @@ impl Settings for Hpa {
         refuse!(self.sync_period == SimDuration::ZERO, "sync_period", "must be greater than 0s");
         self.behavior.as_ref().map_or(Ok(()), Behavior::validate)
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("sync_period", self.sync_period) })
@@ -222,7 +196,26 @@ impl Settings for Hpa {
     }
 
     fn needs(&self) -> Vec<(String, Need<'_>)> {
-        self.owned_needs()
+        let mut needs = Vec::new();
+        if self.cpu.is_some() || (self.memory.is_none() && self.metrics.is_empty()) {
+            needs.push((if self.cpu.is_some() { "cpu" } else { "" }.to_owned(), Need::RequestedCpu));
+        }
+        needs.extend(self.memory.map(|_| ("memory".to_owned(), Need::Memory)));
+        for (index, metric) in self.metrics.iter().enumerate() {
+            let place = format!("metrics[{index}]");
+            match metric {
+                Metric::Cpu { utilization: Some(_), .. } => needs.push((place, Need::RequestedCpu)),
+                Metric::Memory { .. } => needs.push((place, Need::Memory)),
+                Metric::Object { signal, .. } | Metric::External { signal, .. } => {
+                    needs.push((format!("{place}.signal"), Need::Signal(signal.clone())));
+                }
+                // Skip container metrics, because the inputs that they need depend on the named container.
+                // `resource_metrics` reports those metrics instead.
+                Metric::ContainerCpu { .. } | Metric::ContainerMemory { .. } => {}
+                Metric::Cpu { .. } | Metric::Requests { .. } | Metric::InFlight { .. } => {}
+            }
+        }
+        needs
     }
 
     fn signals(&self) -> Vec<Signal> {

@@ -119,7 +119,7 @@ fn shorthand_and_full_hpa_settings_are_parsed() {
         Cpu(average: "500m"), Memory(average: "1MB"), Requests(average: "100/s"), InFlight(average: 2.5),
         External(signal: Waiting("mail"), average: 30), Object(signal: Rate(""), value: 1000),
     ], behavior: (scale_up: (select: Disabled, tolerance: "2%")))"#);
-    assert_eq!(full.check(), Ok(()));
+    assert_eq!(full.validate(), Ok(()));
     assert_eq!(full.signals(), [Signal::Waiting("mail".to_owned()), Signal::Rate(String::new())]);
     let shared = |kind, signal| Shared { kind, signal };
     let spec = full.spec();
@@ -169,7 +169,7 @@ fn invalid_hpa_settings_are_rejected() {
         ),
     ];
     for (field, text) in refused {
-        let error = ron::<Hpa>(text).check().expect_err(text);
+        let error = ron::<Hpa>(text).validate().expect_err(text).to_string();
         assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
 }

@@ -2,7 +2,7 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
+use sim_core::{Ratio, SettingsError, SimDuration};
 
 use crate::traffic::{CountTrace, Traces, recorded_counts};
 
@@ -39,8 +39,6 @@ impl History {
             _ => Ok(()),
         }
     }
-
-    forward_check!(pub fn check(&self, traces: &Traces));
 
     /// Splits the recording into intervals of length `step`, and returns the load of each in requests per second,
     /// oldest first. The last interval ends when the run begins. Panics if the recording has not been loaded.

@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 pub use history::History;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
+use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time};
 
 use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
@@ -145,8 +145,6 @@ impl Settings for Predictive {
         }
         Ok(())
     }
-
-    forward_check!();
 
     fn limits(&self) -> Option<Limits> {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })

@@ -1,12 +1,11 @@
 //! Explains backlogs: consumers that fail, are slow or are at a limit, and producers that publish more.
 
 use gameday_spec::layout::Caller;
-use models::component::{ComponentId, HarmSignal};
+use models::component::{Component, ComponentId, HarmSignal};
 use models::requests::attribution::{Kind, Part};
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
-use models::spec::Component;
 use models::world::Gauge;
 use sim_core::harm::Harm;
 use sim_core::root_cause::Evidence;

@@ -1,11 +1,10 @@
 //! Explains lost writes, stale reads and replication lag.
 
 use gameday_spec::layout::Caller;
-use models::chaos::{Hits, Named, Settings};
+use models::chaos::{Hits, Named, Prerequisite, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Mechanism, Part};
 use models::service::ServiceId;
-use models::spec::Prerequisite;
 use sim_core::metric;
 
 use super::{Chain, Finding, LOOKBACK, duration, rise};

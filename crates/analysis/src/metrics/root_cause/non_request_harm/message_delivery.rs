@@ -2,11 +2,10 @@
 
 use std::ops::Range;
 
-use models::component::ComponentId;
+use models::component::{Component, ComponentId, Queue, Stream};
 use models::requests::attribution::{Held, Kind, Mechanism, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
-use models::spec::{Component, Queue, Stream};
 use models::world::Gauge;
 use sim_core::metric;
 use sim_core::root_cause::{Evidence, Metastable};

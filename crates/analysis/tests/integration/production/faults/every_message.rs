@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use gameday_test_support::repository;
-use models::spec::Disruption;
+use models::chaos::Disruption;
 use sim_core::results::Results;
 
 use super::every_target::UNTARGETED;

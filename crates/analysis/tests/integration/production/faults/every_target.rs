@@ -2,7 +2,7 @@
 //! reports that it cannot.
 
 use gameday_spec::Loaded;
-use models::spec::Disruption;
+use models::chaos::Disruption;
 use sim_core::results::Results;
 
 use crate::support::incident_scenarios::path;

@@ -28,7 +28,6 @@ const CAUSES_MAX: usize = 3;
 const SHARE_MIN: f64 = 0.1;
 
 /// The scenario with some changes, and its estimate.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct EstimatedDesign {
     pub changes: Vec<Level>,

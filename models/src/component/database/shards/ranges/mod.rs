@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use gameday_algorithms::support::validation::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};
+use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time};
 
 use self::balance::{Load, migration};
 use self::load_splitting::Decider;
@@ -139,8 +139,6 @@ impl Settings for Ranges {
         );
         Ok(())
     }
-
-    forward_check!();
 
     fn moves(&self) -> bool {
         true

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use scenarios::study::*;
-use sim_core::study::{StudyResults, Verdict};
+use gameday_experiments::study::*;
+use sim_core::study::StudyResults;
 
 /// Writes a file to the test's own temporary folder.
 fn write(test: &str, name: &str, text: &str) -> PathBuf {
@@ -31,8 +31,10 @@ fn request(test: &str, more: &str) -> Result<Request, gameday_spec::text::Diagno
     Request::read(write(test, "study.ron", &text).to_str().unwrap())
 }
 
-fn prepared(test: &str, more: &str) -> Prepared {
-    request(test, more).and_then(|request| request.prepare(&AtomicBool::new(false))).unwrap_or_else(|e| panic!("{e}"))
+fn prepared(test: &str, more: &str) -> Study {
+    request(test, more)
+        .and_then(|request| request.whole_study(&AtomicBool::new(false)))
+        .unwrap_or_else(|e| panic!("{e}"))
 }
 
 /// A store that keeps replication results in memory and counts how many were saved.
@@ -64,14 +66,14 @@ impl Store for Memory {
     }
 }
 
-fn work<'a>(prepared: &'a Prepared, store: &'a Memory, stop: &'a AtomicBool, share: Share) -> Work<'a> {
-    Work { plan: &prepared.plan, scenarios: &prepared.scenarios, store, progress: &(), stop, share }
+fn work<'a>(prepared: &'a Study, store: &'a Memory, stop: &'a AtomicBool, share: Share) -> Work<'a> {
+    Work { plan: &prepared.plan, store, progress: &(), stop, share }
 }
 
-fn run_on(prepared: &Prepared, store: &Memory, threads: usize) -> StudyResults {
+fn run_on(prepared: &Study, store: &Memory, threads: usize) -> StudyResults {
     let stop = AtomicBool::new(false);
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
-    match pool.install(|| work(prepared, store, &stop, Share::ALL).run()).unwrap() {
+    match pool.install(|| work(prepared, store, &stop, Share::ALL).run_on(&prepared.configurations)).unwrap() {
         Finished::Whole(samples) => analyse(&prepared.plan, &samples),
         other => panic!("{other:?}"),
     }
@@ -104,7 +106,7 @@ fn a_resumed_study_reuses_finished_replications() {
     let prepared = prepared("resume", SMALL);
     let whole = run_on(&prepared, &Memory::default(), 2);
     let store = Memory { stop_after: Some((10, &STOP)), ..Memory::default() };
-    let stopped = work(&prepared, &store, &STOP, Share::ALL).run().unwrap();
+    let stopped = work(&prepared, &store, &STOP, Share::ALL).run_on(&prepared.configurations).unwrap();
     assert_eq!(stopped, Finished::Stopped);
     let kept = store.cells.lock().unwrap().len();
     assert!((10..24).contains(&kept), "{kept}");
@@ -123,13 +125,13 @@ fn merged_shards_equal_an_unsharded_study() {
     let stop = AtomicBool::new(false);
     for index in [1, 0] {
         let share = Share { index, count: 2 };
-        let finished = work(&prepared, &store, &stop, share).run().unwrap();
+        let finished = work(&prepared, &store, &stop, share).run_on(&prepared.configurations).unwrap();
         assert_eq!(matches!(finished, Finished::Missing(12)), index == 1, "{finished:?}");
         assert_eq!(store.saved.load(Ordering::Relaxed), if index == 1 { 12 } else { 24 });
     }
     // Pass no scenarios, as `gameday merge` does, so that all results must come from the store.
-    let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
-    let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all is there") };
+    let merging = Work { ..work(&prepared, &store, &stop, Share::ALL) };
+    let Finished::Whole(samples) = merging.run_on(&Vec::new().into()).unwrap() else { panic!("all is there") };
     assert_eq!(analyse(&prepared.plan, &samples), whole);
 }
 
@@ -160,8 +162,8 @@ fn derived_metrics_work_with_replications_that_another_study_stored() {
             }
         }
     }
-    let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
-    let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all cells are stored") };
+    let merging = Work { ..work(&prepared, &store, &stop, Share::ALL) };
+    let Finished::Whole(samples) = merging.run_on(&Vec::new().into()).unwrap() else { panic!("all cells are stored") };
     assert_eq!(analyse(&prepared.plan, &samples).points, results.points);
 }
 
@@ -195,7 +197,7 @@ fn warm_up_is_detected_only_if_the_run_reaches_steady_state() {
 #[test]
 fn errors_point_to_their_line_in_the_study_file() {
     let message = |test: &str, more: &str| {
-        let found = request(test, more).and_then(|request| request.prepare(&AtomicBool::new(false)));
+        let found = request(test, more).and_then(|request| request.whole_study(&AtomicBool::new(false)));
         found.err().map_or("nothing was found".to_owned(), |found| found.to_string())
     };
     let rate = r#"factors: { "workloads.crowd.rate": "60/s..180/s:3" }"#;
@@ -217,64 +219,4 @@ fn errors_point_to_their_line_in_the_study_file() {
         let text = message("mistakes", more);
         assert!(expected.iter().all(|part| text.contains(part)), "{more}\n{text}");
     }
-}
-
-#[test]
-fn tuning_finds_the_fastest_mmc_configuration() {
-    // Compare M/M/c queues with the same total capacity of 150 req/s, at a load of 100 req/s. With more but slower
-    // servers, requests wait less but take longer to serve. By the Erlang C formula, the mean latency is 20.0, 24.0 and
-    // 34.2 ms for 1, 2 and 4 servers.
-    let more = r#"set: ["duration=30s", "warm_up=5s", "services.web.replicas=1"], metrics: ["latency.mean"], goal: "min latency.mean",
-    factors: { "fleet": {
-        "four": ["services.web.workers=4", "services.web.endpoints.page=[Work(Exponential(mean: \"26.667ms\"))]"],
-        "one": ["services.web.workers=1", "services.web.endpoints.page=[Work(Exponential(mean: \"6.667ms\"))]"],
-        "two": ["services.web.workers=2", "services.web.endpoints.page=[Work(Exponential(mean: \"13.333ms\"))]"],
-    } },"#;
-    let prepared = prepared("mmc", more);
-    let store = Memory::default();
-    let stop = AtomicBool::new(false);
-    let search = Search { indifference: 0.05, ..Search::default() };
-    let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
-    assert_eq!(tuned.best.map(|best| prepared.plan.points[best].label.as_str()), Some("one"));
-    assert_eq!(tuned.rivals, [0; 0]);
-    let estimate = &tuned.results.points[1].estimates[0];
-    assert!(
-        (estimate.mean - 20.0).abs() < 3.0 * estimate.half_width.unwrap(),
-        "{} {:?}",
-        estimate.mean,
-        estimate.half_width
-    );
-    assert_eq!(tuned.results.winners[0].comparisons[0].verdict, Verdict::Worse);
-}
-
-#[test]
-fn tuning_finds_a_configuration_within_the_latency_limit_in_few_runs() {
-    // Find the fewest replicas that keep p99 latency below 60 ms. Mean latency falls as replicas are added, so the goal
-    // of maximum mean latency selects the fewest replicas.
-    let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
-    metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
-    factors: { "services.web.replicas": "1..32" }, design: LatinHypercube(points: 32),"#;
-    let prepared = prepared("limits", more);
-    let store = Memory::default();
-    let stop = AtomicBool::new(false);
-    let search = Search { cap: 40, ..Search::default() };
-    let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
-    let best = &tuned.results.points[tuned.best.unwrap()];
-    // The winner must meet the p99 limit with one of the smallest fleets, and the others must be dropped early.
-    assert!(best.estimates[0].mean < 60.0, "{best:?}");
-    let replicas: u32 = best.label.parse().unwrap();
-    assert!((3..=5).contains(&replicas), "{replicas}");
-    assert!(tuned.runs < 32 * 12, "{}", tuned.runs);
-    assert!(tuned.results.unmet.is_empty());
-}
-
-#[test]
-fn constraints_that_no_configuration_meets_are_reported() {
-    let more = r#"set: ["duration=2s", "warm_up=0s"], metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 1us"],
-    factors: { "services.web.replicas": "1..2:2" }, design: Full,"#;
-    let prepared = prepared("in-vain", more);
-    let store = Memory::default();
-    let stop = AtomicBool::new(false);
-    let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &Search::default()).unwrap().unwrap();
-    assert_eq!((tuned.best, tuned.results.unmet), (None, vec!["p99 < 1us".to_owned()]));
 }

@@ -1,10 +1,8 @@
-//! Checks that the released functions, the binary and the earlier releases simulate the same events.
+//! Checks that the scenarios of the library simulate the same events as in earlier releases.
 
 use std::process::Command;
 
-use gameday_test_support::{TempFolder, repository, sampled, sampled_library};
-
-use crate::support::{digest, load};
+use gameday_test_support::{TempFolder, sampled};
 
 fn digest_of_binary(scenario: &str, overrides: &[&str]) -> String {
     let folder = TempFolder::new("digest", "empty", "");
@@ -17,30 +15,6 @@ fn digest_of_binary(scenario: &str, overrides: &[&str]) -> String {
     let output = command.output().unwrap();
     let summary: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     summary["digest"].as_str().unwrap().to_owned()
-}
-
-#[test]
-fn each_library_scenario_has_the_same_digest_through_the_released_functions_and_the_binary() {
-    for (name, overrides) in sampled_library() {
-        // The released types cannot hold a scenario that their list omits.
-        if scenarios::built_in::all().iter().all(|(listed, _)| listed != name) {
-            continue;
-        }
-
-        let expected = digest_of_binary(name, overrides);
-        assert_eq!(digest(&load(name, overrides)), expected, "{name}");
-
-        // With a newer setting, the conversion passes through the scenario's text.
-        let extended = [overrides, &["allow=[Abort]"][..]].concat();
-        assert_eq!(digest(&load(name, &extended)), expected, "{name} with a newer setting");
-    }
-}
-
-#[test]
-fn every_newer_setting_has_the_same_digest_through_the_released_functions_and_the_binary() {
-    let file = repository().join("tests/released/newer_settings.ron");
-    let file = file.to_str().unwrap();
-    assert_eq!(digest(&load(file, &[])), digest_of_binary(file, &[]));
 }
 
 /// A change to the simulation that is meant to alter a digest removes its line from the fixture, and gives the reason
