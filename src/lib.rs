@@ -19,20 +19,11 @@
 //! # }
 //! ```
 //!
-//! This registers a balancer under the name `Mine`, and tests it:
-//!
-//! ```
-//! use gameday::models::balance::PeakEwma;
-//!
-//! # fn main() -> Result<(), gameday::Error> {
-//! gameday::Registry::new("my-strategies", "1.0.0").balancer::<PeakEwma>("Mine").install()?;
-//! gameday::contract::balancer("Mine(choices: 3)");
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! The traits of the strategies are in [`models`], and times and quantities in [`sim_core`].
+//! The traits of the strategies are in [`models`], and times and quantities in [`sim_core`]. The folder `tests/plugin`
+//! of the source is a complete crate with one strategy of each kind.
+#![deny(missing_docs)]
 
+mod api;
 mod args;
 mod browser;
 pub mod cli;
@@ -59,5 +50,5 @@ mod threads;
 mod whole_file;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};
-pub use models;
-pub use sim_core;
+
+pub use self::api::{models, sim_core};

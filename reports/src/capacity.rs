@@ -4,7 +4,6 @@ use crate::plot::{self, Plot};
 
 /// The metrics of a system at a range of loads. Rates are in requests per second.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Curve {
     /// The measured points, in ascending order of load.
     pub points: Vec<LoadPoint>,

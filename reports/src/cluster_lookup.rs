@@ -9,7 +9,7 @@ use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
-use sim_core::results::{Results, Table};
+use sim_core::results::Results;
 
 use crate::metrics_by_subject::index::Index;
 use crate::{format, metrics_by_subject};
@@ -49,7 +49,7 @@ pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
     let metrics = Index::new(results);
     let groups = results.series("replicas").into_iter().flat_map(|series| &series.groups);
     let groups: BTreeMap<_, _> = groups.map(|group| (group.subject.as_str(), group)).collect();
-    let released = results.entries("releases", ["service"]).into_iter().flatten();
+    let released = results.logs.releases.iter().map(|event| event.service.as_str());
     let blocked = results.troubles.iter().filter(|incident| incident.harm() == Harm::BlockedDrain);
     let eventful: BTreeSet<&str> = released.chain(blocked.map(|incident| incident.subject.as_str())).collect();
     let fleet = |measured: &'a MetricValue| {
@@ -167,11 +167,6 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
 pub(crate) fn count(measured: &MetricValue) -> String {
     let unit = if matches!(measured.metric.unit.as_str(), "%" | "$") { measured.metric.unit.as_str() } else { "" };
     format::with_margin(measured.value, metrics_by_subject::interval(measured).filter(|(low, high)| high > low), unit)
-}
-
-/// The table called `name`, if it has rows.
-pub(crate) fn log<'a>(results: &'a Results, name: &str) -> Option<&'a Table> {
-    results.tables.iter().find(|table| table.name == name && !table.rows.is_empty())
 }
 
 /// Formats a `snake_case` label for display, by replacing underscores with spaces.

@@ -73,13 +73,13 @@ pub(crate) fn file_stem(results: &Results, series: &Series) -> String {
 
 /// Formats every non-empty table as CSV, and returns (file name, text) pairs.
 pub fn all_tables(results: &Results) -> Vec<(String, String)> {
-    let tables = results.tables.iter().filter(|table| !table.rows.is_empty());
-    let text = |table: &sim_core::results::Table| {
+    let tables = crate::tables::tables(results).into_iter().filter(|table| !table.rows.is_empty());
+    let text = |table: &crate::tables::Table| {
         let mut written = Table::new(&table.columns);
         table.rows.iter().for_each(|row| written.row(row));
         written.text()
     };
-    tables.map(|table| (format!("{}.csv", table.name), text(table))).collect()
+    tables.map(|table| (format!("{}.csv", table.name), text(&table))).collect()
 }
 
 /// Formats `value` as the shortest decimal that parses back to it. NaN becomes an empty string, and negative zero

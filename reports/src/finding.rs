@@ -1,6 +1,7 @@
 //! Describes a run that a fault search has found, with a summary and a timeline of events.
 
 use sim_core::harm::Harm;
+use sim_core::logs::{JournalEntry, JournalEvent};
 use sim_core::order::Order;
 use sim_core::results::Results;
 
@@ -35,21 +36,20 @@ pub fn period(from_s: Option<f64>, to_s: Option<f64>) -> String {
 
 /// The faults, the system's reactions to them and the incidents, as pairs of a time and a description, in order.
 pub fn timeline(results: &Results) -> Vec<(String, String)> {
-    let journal = results.tables.iter().filter(|table| table.name == "journal").flat_map(|table| &table.rows);
     let mut lines: Vec<(f64, String)> = Vec::new();
     let mut reactions = 0;
-    for row in journal.skip_while(|row| row[1] != "strike" && row[1] != "action") {
-        let [at, kind, subject, details] = &row[..] else { continue };
+    let is_reaction = |entry: &&JournalEntry| !matches!(entry.event, JournalEvent::Injected | JournalEvent::Action);
+    for JournalEntry { t_s, event: kind, subject, details } in results.logs.journal.iter().skip_while(is_reaction) {
         let details = if details.is_empty() { String::new() } else { format!(": {details}") };
-        reactions += usize::from(kind != "strike" && kind != "mended");
-        let line = match kind.as_str() {
-            "strike" => format!("{subject} injected{details}"),
-            "mended" => format!("{subject} cleared"),
-            _ if reactions <= REACTIONS_MAX => format!("{} {subject}{details}", event(kind)),
+        reactions += usize::from(!matches!(kind, JournalEvent::Injected | JournalEvent::FaultEnded));
+        let line = match kind {
+            JournalEvent::Injected => format!("{subject} injected{details}"),
+            JournalEvent::FaultEnded => format!("{subject} cleared"),
+            _ if reactions <= REACTIONS_MAX => format!("{} {subject}{details}", event(*kind)),
             _ if reactions == REACTIONS_MAX + 1 => "(journal.csv of a run lists all further events)".to_owned(),
             _ => continue,
         };
-        lines.push((at.parse().unwrap_or(0.0), line));
+        lines.push((*t_s, line));
     }
     for incident in &results.troubles {
         let subject = match incident.harm() {
@@ -66,27 +66,27 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
     lines.into_iter().map(|(at, line)| (format::clock(at), line)).collect()
 }
 
-/// Converts an event type from the journal's `what` column to display text. The caller appends the name of the event's
+/// The text of an event in a timeline. The caller appends the name of the event's
 /// subject.
-fn event(what: &str) -> &str {
+fn event(what: JournalEvent) -> &'static str {
     match what {
-        "action" => "operator action:",
-        "taken back" => "operator action reverted:",
-        "steady" => "steady state restored:",
-        "broken" => "steady state violated:",
-        "halted" => "experiment halted by",
-        "breaker" => "circuit breaker",
-        "leads" => "new leader",
-        "no leader" => "no leader in",
-        "two primaries" => "two primaries in",
-        "one primary" => "one primary in",
-        "writes lost" => "writes lost in",
-        "names renewed" => "DNS records refreshed by the",
-        "names not renewed" => "DNS records not refreshed by the",
-        "promise broken" => "consistency guarantee violated by",
-        "healed" => "recovered",
-        "not healed" => "failed to recover",
-        "not healed yet" => "still recovering",
-        other => other,
+        JournalEvent::Action => "operator action:",
+        JournalEvent::ActionReverted => "operator action reverted:",
+        JournalEvent::SteadyStateMet => "steady state restored:",
+        JournalEvent::SteadyStateViolated => "steady state violated:",
+        JournalEvent::Halted => "experiment halted by",
+        JournalEvent::Breaker => "circuit breaker",
+        JournalEvent::NewLeader => "new leader",
+        JournalEvent::NoLeader => "no leader in",
+        JournalEvent::TwoPrimaries => "two primaries in",
+        JournalEvent::OnePrimary => "one primary in",
+        JournalEvent::WritesLost => "writes lost in",
+        JournalEvent::DnsRenewed => "DNS records refreshed by the",
+        JournalEvent::DnsStale => "DNS records not refreshed by the",
+        JournalEvent::Violation => "consistency guarantee violated by",
+        JournalEvent::Healed => "recovered",
+        JournalEvent::NotHealed => "failed to recover",
+        JournalEvent::NotHealedYet => "still recovering",
+        other => other.label(),
     }
 }

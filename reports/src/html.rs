@@ -16,6 +16,7 @@ mod capacity;
 mod causes;
 mod checks;
 mod cluster;
+mod event_logs;
 mod health;
 mod journeys;
 mod metrics;
@@ -56,7 +57,6 @@ pub const MAP: MapFiles = MapFiles {
     viewport: include_str!("html/map/viewport.js"),
 };
 
-#[non_exhaustive]
 pub struct MapFiles {
     pub script: &'static str,
     pub style: &'static str,

@@ -1,12 +1,11 @@
 //! Reads the funnel and the totals of journeys from results.
 
+use sim_core::logs::FunnelStep;
 use sim_core::metric::journey as names;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
 use crate::format;
-
-const HEADINGS: [&str; 6] = ["reached", "left", "failed", "gave up", "stuck", "value lost"];
 
 /// The lost journeys of each workload that has a journey.
 pub(crate) fn losses(results: &Results) -> impl Iterator<Item = &MetricValue> {
@@ -43,16 +42,19 @@ pub(crate) struct FunnelTable {
 }
 
 pub(crate) fn funnel(results: &Results) -> Option<FunnelTable> {
-    let rows =
-        results.entries("funnel", ["workload", "step", "reached", "left", "failed", "gave_up", "stuck", "value_lost"]);
-    let has_several = rows.first()?[0] != rows.last()?[0];
+    let rows = &results.logs.funnel;
+    let has_several = rows.first()?.workload != rows.last()?.workload;
 
-    let steps = rows
-        .iter()
-        .map(|[workload, step, ..]| if has_several { format!("{workload}: {step}") } else { (*step).to_owned() });
-    let mut columns = Vec::new();
-    for (index, heading) in (2..).zip(HEADINGS) {
-        columns.push((heading, rows.iter().map(|row| format::count(row[index].parse().unwrap_or(0.0))).collect()));
-    }
-    Some(FunnelTable { steps: steps.collect(), columns })
+    let name =
+        |row: &FunnelStep| if has_several { format!("{}: {}", row.workload, row.step) } else { row.step.clone() };
+    let cells = |value: fn(&FunnelStep) -> f64| rows.iter().map(|row| format::count(value(row))).collect();
+    let columns = vec![
+        ("reached", cells(|row| row.reached as f64)),
+        ("left", cells(|row| row.left as f64)),
+        ("failed", cells(|row| row.failed as f64)),
+        ("gave up", cells(|row| row.gave_up as f64)),
+        ("stuck", cells(|row| row.stuck as f64)),
+        ("value lost", cells(|row| row.value_lost)),
+    ];
+    Some(FunnelTable { steps: rows.iter().map(name).collect(), columns })
 }

@@ -41,14 +41,8 @@
 //!         value(metric::OK_SHARE, "%", 100.0),
 //!         value(metric::LATENCY_P99, "ms", 42.0),
 //!     ],
-//!     series: Vec::new(),
-//!     distributions: Vec::new(),
-//!     tables: Vec::new(),
-//!     checks: Vec::new(),
 //!     limit_s: 1.0,
-//!     troubled: 0,
-//!     troubles: Vec::new(),
-//!     scorecard: Vec::new(),
+//!     ..Results::default()
 //! };
 //!
 //! let summary = reports::terminal::summary(&results, 100, false);
@@ -88,6 +82,7 @@ pub mod snapshot;
 mod study_text;
 pub mod suite;
 mod summary;
+pub mod tables;
 pub mod terminal;
 pub mod trace;
 pub mod verdict;

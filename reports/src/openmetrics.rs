@@ -74,11 +74,11 @@ struct Deployment<'a> {
 /// is left out.
 fn deployments(results: &Results) -> Vec<Deployment<'_>> {
     let mut all: Vec<Deployment<'_>> = Vec::new();
-    for [at, service, release, phase, reason] in
-        results.entries("releases", ["t_s", "service", "release", "phase", "reason"])
-    {
-        let at = at.parse().unwrap_or(f64::NAN);
-        let finished = match phase {
+    for event in &results.logs.releases {
+        let at = event.t_s;
+        let (service, release) = (event.service.as_str(), event.version.as_str());
+        let reason = event.reason.unwrap_or_default();
+        let finished = match event.phase {
             "promoted" => Some((at, None)),
             metric::ROLLED_BACK => Some((at, Some(reason))),
             _ => None,
@@ -250,7 +250,7 @@ impl Page {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::results::Table;
+    use sim_core::logs::ReleaseEvent;
 
     use super::*;
     use crate::exposition::check::check;
@@ -273,14 +273,21 @@ mod tests {
     fn releases_are_counted_when_they_finish() {
         let mut results = run_fixtures::quiet();
         results.series.clear();
-        let row = |text: &str| text.split(' ').map(str::to_owned).collect();
         // In `more`, v4 is superseded and v2 is released again.
         let rows = ["0 v2 progressing -", "7 v2 promoted -", "8 v3 progressing -", "40 v3 rolled_back error_rate"];
         let more = ["20 v4 progressing -", "25 v4 stalled superseded", "30 v2 progressing -", "35 v2 promoted -"];
         let rows = [rows, more].concat();
-        let header = "t_s,release,phase,reason,service";
-        results.tables =
-            vec![Table::new("releases", header, rows.iter().map(|text| row(&format!("{text} shop"))).collect())];
+        for row in rows {
+            let [t_s, version, phase, reason] = Vec::from_iter(row.split(' ')).try_into().unwrap();
+            results.logs.releases.push(ReleaseEvent {
+                t_s: t_s.parse().unwrap(),
+                service: "shop".to_owned(),
+                version: version.to_owned(),
+                phase,
+                reason: Some(reason),
+                ..ReleaseEvent::default()
+            });
+        }
         let of_releases = |text: String| {
             let lines = text.lines().filter(|line| line.contains("service=\"shop\"") && !line.contains("gameday"));
             lines.filter(|line| !line.contains("le=")).map(str::to_owned).collect::<Vec<_>>()

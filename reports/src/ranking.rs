@@ -22,7 +22,6 @@ const SAME: f64 = 0.02;
 
 /// A study with everything that its first screen shows.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Ranking {
     /// The results, with short names. Metrics that matter for the compared strategies can follow those of the study.
     pub results: StudyResults,

@@ -45,7 +45,7 @@ pub(crate) const METRICS: [(&str, &str); 6] = [
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
     let known = results.of_kind("release").filter(|metric| metric.metric.name == metric::PROMOTED);
     let metrics = Index::new(results);
-    let triggers = results.triggers();
+    let triggers = &results.triggers;
     let reasons = reasons(results);
     let incidents = |name: &str| {
         let blamed = triggers.iter().filter_map(|found| {
@@ -72,11 +72,10 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
         .collect()
 }
 
-/// Maps each release to the last rollback or stall reason in the `releases` table.
+/// Maps each release to the last rollback or stall reason in its log.
 fn reasons(results: &Results) -> BTreeMap<String, &str> {
-    let log = results.entries("releases", ["service", "release", "reason"]).into_iter();
-    let with_reason = log.filter(|[.., reason]| !reason.is_empty());
-    with_reason.map(|[service, release, reason]| (format!("{service} {release}"), reason)).collect()
+    let log = results.logs.releases.iter();
+    log.filter_map(|event| Some((format!("{} {}", event.service, event.version), event.reason?))).collect()
 }
 
 impl Release<'_> {

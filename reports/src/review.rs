@@ -78,7 +78,6 @@ impl Detail {
 
 /// The result of a test case.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// The test case passed.
     Passed,

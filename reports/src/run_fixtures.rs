@@ -1,8 +1,10 @@
 //! Sample run results for tests. They range from an outage with every metric to a quiet run with almost no metrics.
 
+use sim_core::cause_kind::CauseKind;
+use sim_core::logs::{CallEdge, Healing, HealingEnd, Injection, Scaling};
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{
-    Alarm, Check, DegradedPeriod, Distribution, Group, Mark, Notice, Results, Score, Series, Table, Verdict,
+    Alarm, Check, DegradedPeriod, Distribution, Group, Mark, Notice, Results, Score, Series, Verdict,
 };
 use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
 use sim_core::stats::Histogram;
@@ -91,7 +93,6 @@ pub(crate) fn outage() -> Results {
             latencies("service", "stock", 5.0, 3_000_000),
             latencies("service", "payments", 12.0, 400_000),
         ],
-        tables: vec![],
         checks: vec![],
         limit_s: 1.0,
         troubled: 5,
@@ -111,7 +112,7 @@ pub(crate) fn outage() -> Results {
             in_force: Vec::new(),
             notice: Default::default(),
         }],
-        scorecard: vec![],
+        ..Results::default()
     }
 }
 
@@ -228,12 +229,11 @@ pub(crate) fn quiet() -> Results {
             ),
         ],
         distributions: vec![latencies("workload", "visitors", 0.8, 60_000)],
-        tables: vec![],
         checks: vec![],
         limit_s: 1.0,
         troubled: 0,
         troubles: vec![],
-        scorecard: vec![],
+        ..Results::default()
     }
 }
 
@@ -312,22 +312,28 @@ pub(crate) fn cluster() -> Results {
     let values: [&dyn Fn(f64) -> f64; 9] =
         [&nodes, &ready, &pending, &pods, &|_| 0.0, &requested, &used, &nothing, &nothing];
     results.series.push(Series::new("cluster", "run", &columns, vec![group("", &values)]));
-    let healing = |at: usize| {
-        let success = ["no", "under way"].get(at.wrapping_sub(58)).unwrap_or(&"yes");
-        [(960 + at).to_string().as_str(), &format!("shop-{at}"), "node_lost", "replace", success, "343.2"]
-            .map(str::to_owned)
+    let healing = |at: u32| Healing {
+        t_s: f64::from(960 + at),
+        subject: format!("shop-{at}"),
+        cause: "node_lost",
+        action: "replace",
+        end: match at {
+            58 => HealingEnd::Failed,
+            59 => HealingEnd::Unfinished,
+            _ => HealingEnd::Succeeded,
+        },
+        took_s: 343.2,
     };
-    let scaling = |at: usize| {
-        let from = 38 + 2 * at;
-        let to = 40 + 2 * at;
-        [&(240 + 60 * at).to_string(), "shop", &from.to_string(), &to.to_string(), "DesiredWithinRange"]
-            .map(str::to_owned)
+    let scaling = |at: u32| Scaling {
+        t_s: f64::from(240 + 60 * at),
+        deployment: "shop".to_owned(),
+        from: 38 + 2 * at,
+        to: 40 + 2 * at,
+        reason: "DesiredWithinRange",
     };
-    results.tables = vec![
-        Table::new("healing", "t_s,what,why,action,success,took_s", (0..60).map(|at| healing(at).into()).collect()),
-        Table::new("scaling", "t_s,deployment,from,to,reason", (1..17).map(|at| scaling(at).into()).collect()),
-        faults(&[("Crash 1 of payments", "300", "300"), ("LoseNodes 20% of shop", "600", "900")]),
-    ];
+    results.logs.healing = (0..60).map(healing).collect();
+    results.logs.scaling = (1..17).map(scaling).collect();
+    results.logs.faults = faults(&[("Crash 1 of payments", "300", "300"), ("LoseNodes 20% of shop", "600", "900")]);
     results
 }
 
@@ -365,21 +371,31 @@ pub(crate) fn meshed() -> Results {
         ["service", "recommendations-and-more", "profiles", "1026.7055", "0.0000"],
         ["service", "fraud", "profiles", "", ""],
     ];
-    let calls = calls.into_iter().map(|row| row.map(str::to_owned).to_vec()).collect();
-    results.tables.push(Table::new("call_graph", "caller_kind,caller,callee,calls_per_s,failed_pct", calls));
+    for [caller_kind, caller, callee, rate, failed] in calls {
+        let (caller, callee) = (caller.to_owned(), callee.to_owned());
+        let (calls_per_s, failed_pct) = (rate.parse().ok(), failed.parse().ok());
+        results.logs.call_graph.push(CallEdge { caller_kind, caller, callee, calls_per_s, failed_pct });
+    }
     results
 }
 
-/// Builds a `faults` table from (name, start, end) entries.
-pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
-    let row = |(name, begun, ended): &(&str, &str, &str)| {
-        let injection =
-            [*name, "0", begun, ended, "3", "node-1 node-4 node-7", "2.5", "41", "100.000", "97.500", "99.900"];
-        injection.map(str::to_owned).to_vec()
+/// Builds injections from (name, start, end) entries.
+pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Vec<Injection> {
+    let injection = |(name, begun, ended): &(&str, &str, &str)| Injection {
+        fault: (*name).to_owned(),
+        number: 0,
+        begun_s: begun.parse().unwrap(),
+        ended_s: ended.parse().ok(),
+        victims: 3,
+        hit: "node-1 node-4 node-7".to_owned(),
+        detect_s: Some(2.5),
+        recover_s: Some(41.0),
+        good_before_pct: Some(100.0),
+        good_during_pct: Some(97.5),
+        good_after_pct: Some(99.9),
+        bad_during: 25,
     };
-    let header =
-        "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct";
-    Table::new("faults", header, entries.iter().map(row).collect())
+    entries.iter().map(injection).collect()
 }
 
 /// Builds the `outage` results with four checks: two passed, one failed and one inconclusive.
@@ -415,8 +431,8 @@ pub(crate) fn checked() -> Results {
 
 /// Builds the `cluster` results, and adds a causal chain, an alert, lost data and guessed input values.
 pub(crate) fn explained() -> Results {
-    let cause = |kind: &str, claim: &str, from_s, evidence| Cause {
-        kind: kind.to_owned(),
+    let cause = |kind, claim: &str, from_s, evidence| Cause {
+        kind,
         at: "stock".to_owned(),
         claim: claim.to_owned(),
         from_s,
@@ -430,8 +446,8 @@ pub(crate) fn explained() -> Results {
     let mut results = cluster();
     results.troubles[0].why = Why {
         chain: vec![
-            cause("overload", "stock is saturated", Some(601.0), vec![load, amplified]),
-            cause("slow server", "replicas of stock are slow", None, vec![slower]),
+            cause(CauseKind::Overload, "stock is saturated", Some(601.0), vec![load, amplified]),
+            cause(CauseKind::SlowServer, "replicas of stock are slow", None, vec![slower]),
         ],
         share: 1.0,
         metastable: Some(Metastable { from_s: 660.0, first_attempts: Some(702.0) }),
@@ -441,7 +457,7 @@ pub(crate) fn explained() -> Results {
     let paged = "on-call".to_owned();
     results.troubles[0].notice = Notice::By(Alarm { alert, after_s: 105.0, paged, paged_after_s: Some(135.0) });
     results.figures.push(metric("component", "orders", "lost", 6_055.0, None, "writes").loss());
-    results.tables.push(Table::new("guesses", "line,text", vec![vec!["7".to_owned(), String::new()]; 4]));
+    results.qualifications.guesses = vec![Default::default(); 4];
     results
 }
 

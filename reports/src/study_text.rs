@@ -21,7 +21,6 @@ const ROUNDING: f64 = 1e-9;
 /// A constraint of a sweep (`--subject-to`). Callers pass constraints alongside the results, because [`StudyResults`]
 /// records only which configurations violate a constraint.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Constraint {
     /// The constraint as written: `good_share > 99%`.
     pub text: String,

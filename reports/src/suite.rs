@@ -17,7 +17,6 @@ const MARKDOWN_MAX: (usize, usize) = (50, 1_000);
 
 /// The outcomes of all tests.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Suite {
     /// The worst verdict. A changed snapshot fails, and an invalid file is inconclusive.
     pub verdict: Verdict,
@@ -29,7 +28,6 @@ pub struct Suite {
 
 /// The outcome of one test.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Outcome {
     /// The file and the combination, as in `shop.ron::staging::zone`.
     pub name: String,
@@ -58,7 +56,6 @@ pub struct Outcome {
 /// The result of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Status {
     /// The scenario passes, and agrees with its snapshot if it has one.
     Pass,

@@ -18,6 +18,7 @@ pub(crate) mod verdict;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
+use sim_core::qualifications::{CalibrationVerdict, Caveat};
 use sim_core::results::{Results, Series, Verdict};
 
 use crate::{check_descriptions, format, metrics_by_subject};
@@ -115,16 +116,16 @@ pub(crate) fn first_causes(results: &Results) -> Option<String> {
         .filter(|_| is_notable && !is_explained && root_cause::of_checks(results).is_empty())
 }
 
-fn calibration_verdict(results: &Results) -> Option<&str> {
-    Some(crate::cluster_lookup::log(results, "calibration")?.rows.first()?.first()?)
+fn calibration_verdict(results: &Results) -> Option<CalibrationVerdict> {
+    Some(results.qualifications.calibration.as_ref()?.verdict)
 }
 
 /// Returns the text to append to the verdict if calibration found a mismatch with the recorded data, or did not
 /// validate the scenario.
 pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
     match calibration_verdict(results)? {
-        "mismatch" => Some(UNRELIABLE),
-        "unvalidated" => Some("unreliable: the scenario was not validated"),
+        CalibrationVerdict::Mismatch => Some(UNRELIABLE),
+        CalibrationVerdict::Unvalidated => Some("unreliable: the scenario was not validated"),
         _ => None,
     }
 }
@@ -154,14 +155,14 @@ fn caveats(results: &Results) -> Vec<(&'static str, String)> {
     let conditions = crate::verdict::counted_conditions(results);
 
     let mut caveats = Vec::new();
-    for [path, message, help] in results.entries("caveats", ["path", "message", "help"]) {
+    for Caveat { path, message, help } in &results.qualifications.caveats {
         if conditions.iter().any(|condition| condition.has_message(message)) {
             continue;
         }
 
-        // Show a `calibration` row as a note, not a warning. Such a row only confirms that the run stays within the
-        // conditions that calibration has validated. A `fencing` row repeats what the scenario's failover means.
-        let label = if matches!(path, "calibration" | "fencing") { "Note" } else { WARNING };
+        // Show a `calibration` caveat as a note, not a warning. It only confirms that the run stays within the
+        // conditions that calibration has validated. A `fencing` caveat repeats what the scenario's failover means.
+        let label = if matches!(path.as_str(), "calibration" | "fencing") { "Note" } else { WARNING };
         let help = if help.is_empty() { String::new() } else { format!(" {}.", format::capitalised(help)) };
         caveats.push((label, format!("{message}.{help}")));
     }
@@ -170,7 +171,8 @@ fn caveats(results: &Results) -> Vec<(&'static str, String)> {
 
 /// A warning if the scenario still has values marked `// guess`.
 fn guesses(results: &Results) -> Option<String> {
-    let (inputs, them) = match crate::cluster_lookup::log(results, "guesses")?.rows.len() {
+    let (inputs, them) = match results.qualifications.guesses.len() {
+        0 => return None,
         1 => ("1 input is a placeholder".to_owned(), "it with a measured value"),
         count => (format!("{count} inputs are placeholders"), "them with measured values"),
     };
@@ -244,7 +246,6 @@ pub(crate) fn margins(results: &Results) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use sim_core::results::Table;
 
     use super::*;
     use crate::run_fixtures;
@@ -257,11 +258,7 @@ mod tests {
     #[test]
     fn guessed_input_warning_follows_the_headline() {
         let mut results = run_fixtures::outage();
-        results.tables.push(Table::new(
-            "guesses",
-            "line,text",
-            vec![vec!["7".to_owned(), "rate: \"10/s\",".to_owned()]],
-        ));
+        results.qualifications.guesses.push(Default::default());
         assert_eq!(
             summarise(&results).details[0],
             "Warning: 1 input is a placeholder, marked `// guess` in the scenario file. Replace it with a measured value."

@@ -1,13 +1,7 @@
 //! The outcome of each alerting rule in a run: whether it fired, stayed silent or could not be evaluated, and why.
 
-use crate::results::{Results, Table};
-
-const TABLE: &str = "alert_rules";
-const COLUMNS: [&str; 7] = ["alert", "group", "severity", "outcome", "fired_s", "partial", "reason"];
-
 /// The outcome of an alerting rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum AlertOutcome {
     /// The alert fired.
     Fired,
@@ -45,7 +39,6 @@ impl AlertOutcome {
 
 /// An alerting rule or anomaly detector, and its outcome in the first replication.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct AlertRule {
     /// The name of the alert. Several rules can share a name.
     pub alert: String,
@@ -70,31 +63,5 @@ impl AlertRule {
     pub fn new(alert: &str, outcome: AlertOutcome) -> AlertRule {
         let (group, severity, reason) = Default::default();
         AlertRule { alert: alert.to_owned(), group, severity, outcome, fired_s: None, partial: false, reason }
-    }
-
-    /// Converts `rules` to the results table that [`Results::alert_rules`] reads.
-    pub fn table(rules: Vec<AlertRule>) -> Table {
-        let row = |AlertRule { alert, group, severity, outcome, fired_s, partial, reason }| {
-            let fired = fired_s.map_or_else(String::new, |seconds| seconds.to_string());
-            vec![alert, group, severity, outcome.id().to_owned(), fired, partial.to_string(), reason]
-        };
-        Table::new(TABLE, &COLUMNS.join(","), rules.into_iter().map(row).collect())
-    }
-}
-
-impl Results {
-    /// Every alerting rule with its outcome, in the order of the rule files.
-    pub fn alert_rules(&self) -> Vec<AlertRule> {
-        let rule = |[alert, group, severity, outcome, fired, partial, reason]: [&str; 7]| {
-            Some(AlertRule {
-                group: group.to_owned(),
-                severity: severity.to_owned(),
-                fired_s: fired.parse().ok(),
-                partial: partial == "true",
-                reason: reason.to_owned(),
-                ..AlertRule::new(alert, *AlertOutcome::ALL.iter().find(|known| known.id() == outcome)?)
-            })
-        };
-        self.entries(TABLE, COLUMNS).into_iter().filter_map(rule).collect()
     }
 }

@@ -6,19 +6,14 @@
 use serde::{Deserialize, Serialize};
 
 use crate::harm::Harm;
-use crate::results::{Check, Results, Table, Verdict};
+use crate::results::{Check, Results, Verdict};
 
-/// The name of the table of [`Results`] that holds the conditions.
-const TABLE: &str = "conditions";
-const COLUMNS: [&str; 7] = ["kind", "harm", "subject", "service", "verdict", "message", "help"];
-const RANGES: &str = "ranges";
 /// The end of the message of a condition that the scenario allows.
 const ALLOWED: &str = " (allowed)";
 
 /// What a [`Condition`] is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ConditionKind {
     /// An incident has not ended, its harm cannot be undone, or pods keep restarting.
     Unrecovered,
@@ -89,7 +84,6 @@ impl ConditionKind {
 
 /// A result that counts towards the verdict of a run, although the scenario has no `expect` entry for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Condition {
     /// What the condition is about.
     pub kind: ConditionKind,
@@ -169,62 +163,11 @@ pub fn verdict(checks: &[Check], conditions: &[Condition]) -> Verdict {
 impl Results {
     /// The verdict of the run, from its checks and its [conditions](Results::conditions).
     pub fn verdict(&self) -> Verdict {
-        verdict(&self.checks, &self.conditions())
+        verdict(&self.checks, &self.conditions)
     }
 
-    /// The conditions that count towards the verdict besides the checks, worst first. If any cannot be read, an
-    /// inconclusive one stands for them.
+    /// The conditions that count towards the verdict besides the checks, worst first.
     pub fn conditions(&self) -> Vec<Condition> {
-        let condition = |[kind, harm, subject, service, verdict, message, help]: [&str; 7]| {
-            let verdicts = [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive];
-            Some(Condition {
-                kind: *ConditionKind::ALL.iter().find(|known| known.id() == kind)?,
-                harm: Harm::from_id(harm),
-                subject: subject.to_owned(),
-                service: Some(service.to_owned()).filter(|service| !service.is_empty()),
-                verdict: verdicts.into_iter().find(|known| known.label() == verdict)?,
-                message: message.to_owned(),
-                help: help.to_owned(),
-            })
-        };
-        let mut conditions = Vec::from_iter(self.entries(TABLE, COLUMNS).into_iter().filter_map(condition));
-
-        let stored: usize = self.tables.iter().filter(|table| table.name == TABLE).map(|table| table.rows.len()).sum();
-        if conditions.len() < stored {
-            let message = format!("{} of {stored} stored conditions cannot be read", stored - conditions.len());
-            let help = "run the scenario again".to_owned();
-            let unreadable = Condition::new(ConditionKind::Gap, TABLE, Verdict::Inconclusive, message, help);
-            conditions.insert(conditions.partition_point(|condition| condition.verdict == Verdict::Fail), unreadable);
-        }
-        conditions
-    }
-
-    /// The name, the lowest and the highest value of the main metrics across the ranges of the scenario's unknowns.
-    pub fn ranges(&self) -> Vec<(&str, f64, f64)> {
-        let rows = self.entries(RANGES, ["metric", "low", "high"]).into_iter();
-        rows.filter_map(|[name, low, high]| Some((name, low.parse().ok()?, high.parse().ok()?))).collect()
-    }
-
-    /// Adds the [`ranges`](Results::ranges), if there are any.
-    pub fn set_ranges(&mut self, ranges: &[(&str, f64, f64)]) {
-        let row = |(name, low, high): &(&str, f64, f64)| vec![(*name).to_owned(), low.to_string(), high.to_string()];
-        let table = Table::new(RANGES, "metric,low,high", ranges.iter().map(row).collect());
-        self.tables.extend((!ranges.is_empty()).then_some(table));
-    }
-
-    /// Replaces the conditions. They are kept as a table, because this struct cannot gain a field.
-    pub fn set_conditions(&mut self, conditions: &[Condition]) {
-        let row = |condition: &Condition| {
-            let Condition { kind, harm, subject, service, verdict, message, help } = condition;
-            let service = service.as_deref().unwrap_or_default();
-            [kind.id(), harm.map_or("", Harm::id), subject, service, verdict.label(), message, help]
-                .map(str::to_owned)
-                .into()
-        };
-        self.tables.retain(|table| table.name != TABLE);
-        if !conditions.is_empty() {
-            let rows = conditions.iter().map(row).collect();
-            self.tables.push(Table::new(TABLE, &COLUMNS.join(","), rows));
-        }
+        self.conditions.clone()
     }
 }

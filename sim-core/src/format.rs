@@ -9,7 +9,6 @@ pub const CURRENT: u32 = 3;
 
 /// Why the format version that a file declares is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum FormatError {
     /// The file declares this format version, which only a newer release can read.
     Newer(u32),

@@ -10,7 +10,6 @@ use crate::results::DegradedPeriod;
 /// What went wrong in an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Harm {
     /// Client requests failed, were slow or got no response.
     Requests,

@@ -64,6 +64,7 @@
 //! ```
 
 pub mod alert;
+pub mod cause_kind;
 pub mod condition;
 pub mod digest;
 pub mod digits;
@@ -71,11 +72,13 @@ pub mod dist;
 pub mod format;
 pub mod harm;
 pub mod keys;
+pub mod logs;
 pub mod metric;
 pub mod metric_value;
 pub mod miss;
 pub mod order;
 mod prefetch;
+pub mod qualifications;
 pub mod queue;
 pub mod results;
 pub mod rng;

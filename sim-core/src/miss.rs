@@ -6,7 +6,6 @@ use crate::results::Results;
 
 /// The reason why a fault or an operator action had no effect in a replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Miss {
     /// The run ended before the fault or action was due or was triggered.
     NeverFired,
@@ -66,7 +65,6 @@ impl Miss {
 
 /// A fault or an operator action that had no effect in any replication.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Missed {
     /// Whether this is a "fault" or an "action".
     pub kind: String,

@@ -5,15 +5,20 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::condition::Condition;
+use crate::logs::Logs;
 use crate::metric_value::MetricValue;
-use crate::root_cause::Why;
+use crate::qualifications::Qualifications;
+use crate::root_cause::{CheckCause, Why};
+use crate::sample::Sample;
 use crate::stats::Histogram;
+use crate::trigger::Attribution;
 
 /// The histogram bucket boundaries for deployment durations, in seconds.
 pub const DEPLOYMENT_BOUNDS_S: [f64; 8] = [30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 1_800.0, 3_600.0];
 
 /// The results of one scenario over all its replications.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Results {
     /// The scenario's name.
     pub scenario: String,
@@ -40,9 +45,17 @@ pub struct Results {
     /// Latency histograms, merged over all replications.
     pub distributions: Vec<Distribution>,
     /// Event logs from the first replication.
-    pub tables: Vec<Table>,
+    pub logs: Logs,
     /// The result of each of the scenario's expectations.
     pub checks: Vec<Check>,
+    /// The conditions that count towards the verdict besides the checks, worst first.
+    pub conditions: Vec<Condition>,
+    /// The replications behind the checks and conditions, if they are not those of the metrics.
+    pub sample: Option<Sample>,
+    /// The lowest and the highest value of the main metrics across the ranges of the scenario's unknowns.
+    pub ranges: Vec<MetricRange>,
+    /// The guesses, caveats and calibration of the scenario.
+    pub qualifications: Qualifications,
     /// The latency threshold of a good request, in seconds. NaN if the workloads have different thresholds.
     pub limit_s: f64,
     /// The number of replications that had an incident.
@@ -50,8 +63,20 @@ pub struct Results {
     /// The incidents of one replication, worst first. That replication is the one with the most kinds of permanent
     /// harm, such as lost writes, among those that had incidents. A tie goes to the earliest replication.
     pub troubles: Vec<DegradedPeriod>,
+    /// What is known about the trigger of each incident, in the order of `troubles`.
+    pub triggers: Vec<Attribution>,
+    /// The causes of each failed check that no incident explains.
+    pub check_causes: Vec<CheckCause>,
     /// The resilience scorecard, with one entry per principle. Empty unless it was requested.
     pub scorecard: Vec<Score>,
+}
+
+/// The values that a metric takes across the ranges of the unknowns.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct MetricRange {
+    pub metric: &'static str,
+    pub low: f64,
+    pub high: f64,
 }
 
 /// A scorecard entry: how well the system followed one resilience principle in fault injection experiments.
@@ -378,17 +403,6 @@ pub struct Group {
     pub values: Vec<Vec<f64>>,
 }
 
-/// An event log, as a table of formatted cells.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Table {
-    /// The name of the table and of its output file, such as "healing" or "scaling".
-    pub name: String,
-    /// The column headers, which include their units, such as "t_s".
-    pub columns: Vec<String>,
-    /// The rows, each as long as `columns`.
-    pub rows: Vec<Vec<String>>,
-}
-
 /// A named histogram of durations, in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
@@ -420,13 +434,6 @@ impl Series {
     }
 }
 
-impl Table {
-    /// Creates a table. `header` lists the columns as in a CSV file, such as "t_s,what,why".
-    pub fn new(name: &str, header: &str, rows: Vec<Vec<String>>) -> Table {
-        Table { name: name.to_owned(), columns: header.split(',').map(str::to_owned).collect(), rows }
-    }
-}
-
 impl Results {
     /// Returns the metric `name` of the entity called `subject`, whose `kind` is for example "service". `None` if it
     /// was not measured.
@@ -442,18 +449,6 @@ impl Results {
     /// Returns the metrics of every entity of one `kind`, such as "service".
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &MetricValue> {
         self.figures.iter().filter(move |value| value.metric.kind == kind)
-    }
-
-    /// Returns the given columns of each row of the table `name`. The result is empty if the table or a column is
-    /// missing.
-    pub fn entries<'a, const N: usize>(&'a self, name: &str, columns: [&str; N]) -> Vec<[&'a str; N]> {
-        let Some(table) = self.tables.iter().find(|table| table.name == name) else { return Vec::new() };
-        let places = columns.map(|name| table.columns.iter().position(|column| column == name));
-        if places.contains(&None) {
-            return Vec::new();
-        }
-        let cell = |row: &'a Vec<String>, place: Option<usize>| row.get(place?).map(String::as_str);
-        table.rows.iter().map(|row| places.map(|place| cell(row, place).unwrap_or_default())).collect()
     }
 
     /// Returns the number of checks with this `verdict`.

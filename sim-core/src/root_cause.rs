@@ -1,13 +1,19 @@
 //! The root cause analysis of an incident, as plain data: a chain of causes, each with its supporting measurements.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-/// The table of [`Results`](crate::results::Results) that explains the failed checks without an incident. Each row has
-/// the name of a `check`, and its [`Why`] as JSON.
-pub const CHECK_CAUSES: &str = "check_causes";
+use crate::cause_kind::CauseKind;
+
+/// The root cause analysis of a failed check that no incident explains.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct CheckCause {
+    /// The name of the check.
+    pub check: String,
+    pub why: Why,
+}
 
 /// The root cause analysis of an incident.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Why {
     /// The causal chain, from the symptom that clients saw to the root cause. Empty if no single cause dominates.
     pub chain: Vec<Cause>,
@@ -23,10 +29,10 @@ pub struct Why {
 }
 
 /// One link in a causal chain.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Cause {
-    /// The kind of cause, such as "overload", "lost node" or "open breaker".
-    pub kind: String,
+    /// The kind of cause, such as an overload, a lost node or an open breaker.
+    pub kind: CauseKind,
     /// The name of the service or component at which this cause occurred.
     pub at: String,
     /// A human-readable description, such as "stock is saturated".
@@ -42,7 +48,7 @@ pub struct Cause {
 
 /// A measurement that supports a cause. Rates are per second, fractions are from 0 to 1, and all values are means over
 /// the incident.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {
     /// Capacity and load while the backlog grew.
@@ -88,7 +94,7 @@ pub enum Evidence {
 
 /// A metastable failure: an incident that sustains itself (Bronson et al., "Metastable Failures in Distributed
 /// Systems", 2021).
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Metastable {
     /// The time from which the incident continued without any external cause, in simulated seconds.
     pub from_s: f64,

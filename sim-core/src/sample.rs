@@ -3,11 +3,8 @@
 //! For example, `gameday run` can judge 200 replications, and describe the seventh, in which a check missed its limit.
 
 use crate::digits::grouped;
-use crate::results::{Results, Table};
+use crate::results::Results;
 
-/// The name of the table of [`Results`] that holds the sample.
-const TABLE: &str = "sample";
-const COLUMNS: [&str; 3] = ["replications", "described", "is_final"];
 /// A harm would have shown if a sample misses it with at most this probability.
 const MISS_PROBABILITY: f64 = 0.01;
 
@@ -47,19 +44,7 @@ pub fn claim(replications: u32) -> String {
 impl Results {
     /// The sample behind the verdict. By default, that is the replications of these results.
     pub fn sample(&self) -> Sample {
-        let read = |[replications, described, is_final]: [&str; 3]| {
-            let is_final = is_final.parse().ok()?;
-            Some(Sample { replications: replications.parse().ok()?, described: described.parse().ok()?, is_final })
-        };
-        let stored = self.entries(TABLE, COLUMNS).into_iter().find_map(read);
-        stored.unwrap_or(Sample { replications: self.replications, described: 0, is_final: true })
-    }
-
-    /// Replaces the sample. It is kept as a table, because this struct cannot gain a field.
-    pub fn set_sample(&mut self, sample: Sample) {
-        let row = vec![sample.replications.to_string(), sample.described.to_string(), sample.is_final.to_string()];
-        self.tables.retain(|table| table.name != TABLE);
-        self.tables.push(Table::new(TABLE, &COLUMNS.join(","), vec![row]));
+        self.sample.unwrap_or(Sample { replications: self.replications, described: 0, is_final: true })
     }
 }
 

@@ -15,7 +15,6 @@ use std::fmt;
 /// assert_eq!(error.to_string(), "retry.attempts: must be at least 1");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SettingsError(Box<Details>);
 
 /// The contents of a `SettingsError`, boxed so that `Result<(), SettingsError>` fits in a register.

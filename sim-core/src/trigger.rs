@@ -1,18 +1,11 @@
 //! The events that triggered each incident, and whether they are inferred or confirmed by counterfactual runs.
-//!
-//! [`Results`] carries this data in the table "triggers". [`Results::triggers`] reads it.
 
 use serde::{Serialize, Serializer};
 
-use crate::results::{Results, Table};
-
-const TABLE: &str = "triggers";
-const COLUMNS: [&str; 10] =
-    ["incident", "replication", "status", "joint_reduction", "event", "path", "release", "t_s", "role", "reduction"];
+use crate::results::Results;
 
 /// What is known about the trigger of one incident.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Attribution {
     /// The index of the incident in [`Results::troubles`].
     #[serde(skip)]
@@ -30,7 +23,6 @@ pub struct Attribution {
 
 /// The conclusion about the trigger of an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Status {
     /// The trigger was not tested by running again without it. If an event is suspected, that is because it matches the
     /// incident's time, location and mechanism.
@@ -51,7 +43,6 @@ pub enum Status {
 
 /// A fault, operator action, release or change in traffic.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Event {
     /// A human-readable description, such as "fault Slow database".
     pub description: String,
@@ -69,7 +60,6 @@ pub struct Event {
 
 /// The relation of an event to an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Role {
     /// The event is a cause of the incident. [`Status`] describes how the causes combine.
     Cause,
@@ -86,16 +76,6 @@ pub enum Role {
 }
 
 impl Status {
-    const ALL: [Status; 7] = [
-        Status::Inferred,
-        Status::Confirmed,
-        Status::Contributes,
-        Status::Together,
-        Status::Either,
-        Status::NoEvent,
-        Status::Inconclusive,
-    ];
-
     /// The identifier in machine-readable output, such as "no_event".
     pub const fn id(self) -> &'static str {
         match self {
@@ -111,9 +91,6 @@ impl Status {
 }
 
 impl Role {
-    const ALL: [Role; 6] =
-        [Role::Cause, Role::Suspect, Role::Aggravates, Role::Refuted, Role::Unrelated, Role::Untested];
-
     /// The identifier in machine-readable output, such as "refuted".
     pub const fn id(self) -> &'static str {
         match self {
@@ -162,56 +139,9 @@ impl Attribution {
     pub fn blamed(&self) -> impl Iterator<Item = &Event> {
         self.with_role(if self.with_role(Role::Cause).next().is_some() { Role::Cause } else { Role::Suspect })
     }
-
-    /// Formats this attribution as table rows: one per event, or a single row if there are no events.
-    fn rows(&self) -> Vec<Vec<String>> {
-        let number = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
-        let common = vec![
-            self.incident.to_string(),
-            self.replication.to_string(),
-            self.status.id().to_owned(),
-            number(self.joint_reduction),
-        ];
-        let row = |event: &Event| {
-            let mut row = common.clone();
-            row.extend([event.description.clone(), event.path.clone(), event.release.clone().unwrap_or_default()]);
-            row.extend([number(Some(event.at_s)), event.role.id().to_owned(), number(event.reduction)]);
-            row
-        };
-        if self.events.is_empty() {
-            let mut row = common;
-            row.resize(COLUMNS.len(), String::new());
-            return vec![row];
-        }
-        self.events.iter().map(row).collect()
-    }
 }
 
 impl Results {
-    /// Returns what is known about the trigger of each incident, in the order of [`Results::troubles`].
-    pub fn triggers(&self) -> Vec<Attribution> {
-        let mut all: Vec<Attribution> = Vec::new();
-        for row in self.entries(TABLE, COLUMNS) {
-            let [incident, replication, status, joint, description, path, release, at_s, role, reduction] = row;
-            let status = Status::ALL.into_iter().find(|known| known.id() == status);
-            let (Ok(incident), Ok(replication), Some(status)) = (incident.parse(), replication.parse(), status) else {
-                continue;
-            };
-            if all.last().is_none_or(|last| last.incident != incident) {
-                let joint_reduction = joint.parse().ok();
-                all.push(Attribution { incident, replication, status, joint_reduction, events: Vec::new() });
-            }
-            let role = Role::ALL.into_iter().find(|known| known.id() == role);
-            if let (Some(last), Some(role), Ok(at_s)) = (all.last_mut(), role, at_s.parse()) {
-                let release = (!release.is_empty()).then(|| release.to_owned());
-                let event = Event::new(description.to_owned(), path.to_owned(), release, at_s);
-                last.events.push(Event { role, reduction: reduction.parse().ok(), ..event });
-            }
-        }
-        all.retain(|attribution| attribution.incident < self.troubles.len());
-        all
-    }
-
     /// Stores `attributions`, and sets the [`trigger`](crate::results::DegradedPeriod::trigger) of their incidents to
     /// the [blamed](Attribution::blamed) events.
     pub fn set_triggers(&mut self, attributions: &[Attribution]) {
@@ -223,10 +153,16 @@ impl Results {
                 incident.in_force.retain(|action| !blamed.contains(&action.as_str()));
             }
         }
-        self.tables.retain(|table| table.name != TABLE);
-        if !attributions.is_empty() {
-            let rows = attributions.iter().flat_map(Attribution::rows).collect();
-            self.tables.push(Table::new(TABLE, &COLUMNS.join(","), rows));
+
+        self.triggers = attributions.to_vec();
+        // Further digits would only show the noise of the runs.
+        let rounded = |value: f64| (value * 1e3).round_ties_even() / 1e3;
+        for attribution in &mut self.triggers {
+            attribution.joint_reduction = attribution.joint_reduction.map(rounded);
+            for event in &mut attribution.events {
+                event.reduction = event.reduction.map(rounded);
+                event.at_s = rounded(event.at_s);
+            }
         }
     }
 }

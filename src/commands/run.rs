@@ -224,7 +224,7 @@ fn confirm(
     let confirm = |results: &mut Results| {
         gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, results, &reporter, stop)
     };
-    let replication = |results: &Results| results.triggers().first().map(|attribution| attribution.replication);
+    let replication = |results: &Results| results.triggers.first().map(|attribution| attribution.replication);
 
     let is_complete = threads::pool(args.threads)?.install(|| {
         if replication(explanation) != replication(stated) {
@@ -232,7 +232,7 @@ fn confirm(
         }
 
         let is_complete = confirm(stated);
-        explanation.set_triggers(&stated.triggers());
+        explanation.set_triggers(&stated.triggers);
         is_complete
     });
     reporter.finish();

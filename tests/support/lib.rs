@@ -1,5 +1,4 @@
 //! Helpers that the tests of several crates share.
-#![expect(missing_docs, reason = "only tests use this library")]
 
 pub mod browser;
 pub mod fixtures;
@@ -10,6 +9,7 @@ mod short_scenarios;
 pub mod skip;
 pub mod slow_case_sampling;
 mod temp_folder;
+mod written_tables;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -20,6 +20,7 @@ use gameday_spec::Loaded;
 pub use short_scenarios::SHORT_SCENARIOS;
 use sim_core::results::Results;
 pub use temp_folder::TempFolder;
+pub use written_tables::WrittenTables;
 
 /// Reports that the current test, or the rest of it, is skipped. If the `CI` environment variable is set, panics unless
 /// the reason is an allowed one.

@@ -16,6 +16,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use gameday_spec::Loaded;
+use gameday_test_support::WrittenTables;
 use sim_core::metric;
 use sim_core::results::Verdict;
 
@@ -403,8 +404,8 @@ fn getting_started_explains_every_field_of_its_scenario() {
 fn the_chaos_example_injects_its_faults() {
     let results = support::simulate(&Page::open("docs/reference/faults.md").scenario("steady_state", &[]));
     let injections = results.figure("fault", "slow stock", metric::STRIKES).map_or(0.0, |metric| metric.value);
-    assert!(injections >= 1.0, "{:?}", results.tables);
-    assert!(results.tables.iter().any(|table| table.name == "journal" && !table.rows.is_empty()));
+    assert!(injections >= 1.0, "{:?}", results.tables());
+    assert!(results.tables().iter().any(|table| table.name == "journal" && !table.rows.is_empty()));
 }
 
 #[test]

@@ -24,6 +24,7 @@ mod debug_build;
 mod deployer_changes;
 mod diagnosis;
 mod docs;
+mod documented_names;
 mod earlier_digests;
 mod edited_results;
 mod editors;

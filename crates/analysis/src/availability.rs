@@ -16,6 +16,7 @@ use gameday_spec::schema::Scenario;
 use models::requests::workload::WorkloadId;
 use sim_core::SimDuration;
 use sim_core::condition::{Condition, ConditionKind};
+use sim_core::logs::FirstCause;
 use sim_core::results::Verdict;
 
 pub use self::findings::{cause_name, name_of};
@@ -100,13 +101,11 @@ impl<'a> Estimation<'a> {
     /// The most frequent first cause of the requests that a `measure` counts in a run of `replay`, and where it is.
     pub fn first_cause(self, replay: &Replay, measure: usize, stop: &AtomicBool) -> Option<(String, String)> {
         let finished = run::replicate(&replay.scenario, self.inputs, 0, None, &(), stop)?;
-        let tables = metrics::tables(&Layout::of(&replay.scenario), &finished.replication);
-        let rows = tables.into_iter().find(|table| table.name == "causes")?.rows;
+        let rows = metrics::first_causes(&Layout::of(&replay.scenario), &finished.replication.measure);
 
-        // The columns are `cause`, `at`, `caller`, `workload`, `failed` and `late`.
-        let counted = |row: &Vec<String>| {
-            let is_of_row = |id: WorkloadId| self.scenario.workloads.keys()[usize::from(id.0)] == row[3];
-            let [failed, late] = [4, 5].map(|column| row[column].parse().unwrap_or(0.0));
+        let counted = |row: &FirstCause| {
+            let is_of_row = |id: WorkloadId| self.scenario.workloads.keys()[usize::from(id.0)] == row.workload;
+            let [failed, late] = [row.failed as f64, row.late as f64];
             let counts = self.targets.measures[measure].indicators.iter().map(|indicator| match *indicator {
                 Indicator::Requests(id, Some(_)) if is_of_row(id) => failed + late,
                 Indicator::Requests(id, None) if is_of_row(id) => failed,
@@ -118,7 +117,7 @@ impl<'a> Estimation<'a> {
             .iter()
             .filter(|row| counted(row) > 0.0)
             .max_by(|first, second| counted(first).total_cmp(&counted(second)))?;
-        Some((row[0].clone(), row[1].clone()))
+        Some((row.cause.to_owned(), row.at.clone()))
     }
 
     /// The evidence of `estimate`, with the gaps that its faults expose, and at the ends of the scenario's unknowns.

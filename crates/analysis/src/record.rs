@@ -27,7 +27,6 @@ pub(crate) const EVIDENCE: &str = "evidence\t";
 
 /// The metrics and the evidence of one replication.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct RunRecord {
     /// The metrics. They are empty if the replication exceeded the simulator's size limit.
     pub cell: Cell,

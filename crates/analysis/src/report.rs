@@ -1,11 +1,11 @@
-//! The typed report of a run. [`Results`] is derived from it, because that released struct cannot gain a field.
+//! Runs the replications of a scenario, and adds their verdict and qualifications to the [`Results`].
 
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Guess;
+use gameday_spec::{Loaded, schema};
 use sim_core::condition::{Condition, ConditionKind};
-use sim_core::results::{Results, Table, Verdict};
+use sim_core::qualifications::{Calibration, CalibrationVerdict, Caveat, Guess};
+use sim_core::results::{Results, Verdict};
 
 use crate::assessment::{Assessment, Schedule};
 use crate::record::RunRecord;
@@ -13,7 +13,6 @@ use crate::run::{self, Progress, Replications, Run, Task};
 
 /// The outcome of all replications of a scenario.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Report {
     /// The measurements, with the checks, conditions and qualifications in the form of [`Results`].
     pub run: Run,
@@ -25,7 +24,7 @@ pub struct Report {
 pub fn report(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Report {
     let Loaded { scenario, inputs, .. } = loaded;
     let mut report = run::run_all(Task { scenario, inputs, prepare: &|_| {}, progress, stop });
-    report.run.results.tables.extend(Qualifications::new(loaded, report.run.interrupted).tables());
+    qualify(&mut report.run.results, loaded, report.run.interrupted);
     report
 }
 
@@ -74,58 +73,36 @@ pub fn sample(loaded: &Loaded, sampling: Sampling<'_>, progress: &dyn Progress, 
     let mut run = replications.run(&assessment);
     let mut explanation = replications.explanation(&run.results, &assessment);
     for results in [&mut run.results, &mut explanation] {
-        results.tables.extend(Qualifications::new(loaded, run.interrupted).tables());
+        qualify(results, loaded, run.interrupted);
     }
     SampledReport { run, assessment, explanation, events: replications.events }
 }
 
-/// What says how far the results of a run can be trusted.
-#[derive(Clone, Debug)]
-struct Qualifications {
-    /// The line number and the text of each value that is marked `// guess`.
-    guesses: Vec<(usize, String)>,
-    warnings: Vec<Warning>,
-    /// The verdict of calibration and its summary, if the scenario was calibrated.
-    calibration: Option<(&'static str, String)>,
-}
-
-#[derive(Clone, Debug)]
-struct Warning {
-    path: String,
-    message: String,
-    help: String,
-}
-
-impl Qualifications {
-    fn new(Loaded { scenario, inputs, guesses, .. }: &Loaded, is_interrupted: bool) -> Qualifications {
-        let interrupted = is_interrupted.then(|| Warning {
-            path: "interrupted".to_owned(),
-            message: INTERRUPTED.0.to_owned(),
-            help: INTERRUPTED.1.to_owned(),
-        });
-        let warnings = gameday_spec::validate::caveats(scenario, inputs).into_iter().map(|problem| Warning {
-            path: problem.path,
-            message: problem.message,
-            help: problem.help.unwrap_or_default(),
-        });
-        Qualifications {
-            guesses: guesses.iter().map(|Guess { line, text, .. }| (*line, text.clone())).collect(),
-            warnings: interrupted.into_iter().chain(warnings).collect(),
-            calibration: scenario.calibration.as_ref().map(|own| (own.verdict.label(), own.summary.clone())),
-        }
+/// Adds to `results` what says how far they can be trusted.
+fn qualify(results: &mut Results, Loaded { scenario, inputs, guesses, .. }: &Loaded, is_interrupted: bool) {
+    let qualifications = &mut results.qualifications;
+    for guess in guesses {
+        qualifications.guesses.push(Guess { line: guess.line, text: guess.text.clone() });
     }
 
-    fn tables(self) -> impl Iterator<Item = Table> {
-        let guesses = self.guesses.into_iter().map(|(line, text)| vec![line.to_string(), text]);
-        let warnings = self.warnings.into_iter().map(|Warning { path, message, help }| vec![path, message, help]);
-        let calibration = self.calibration.into_iter().map(|(verdict, summary)| vec![verdict.to_owned(), summary]);
-        let tables = [
-            Table::new("guesses", "line,text", guesses.collect()),
-            Table::new("caveats", "path,message,help", warnings.collect()),
-            Table::new("calibration", "verdict,summary", calibration.collect()),
-        ];
-        tables.into_iter().filter(|table| !table.rows.is_empty())
+    if is_interrupted {
+        let (message, help) = INTERRUPTED;
+        let caveat = Caveat { path: "interrupted".to_owned(), message: message.to_owned(), help: help.to_owned() };
+        qualifications.caveats.push(caveat);
     }
+    for problem in gameday_spec::validate::caveats(scenario, inputs) {
+        let help = problem.help.unwrap_or_default();
+        qualifications.caveats.push(Caveat { path: problem.path, message: problem.message, help });
+    }
+
+    qualifications.calibration = scenario.calibration.as_ref().map(|calibration| Calibration {
+        verdict: match calibration.verdict {
+            schema::CalibrationVerdict::Matches => CalibrationVerdict::Matches,
+            schema::CalibrationVerdict::Mismatch => CalibrationVerdict::Mismatch,
+            schema::CalibrationVerdict::Unvalidated => CalibrationVerdict::Unvalidated,
+        },
+        summary: calibration.summary.clone(),
+    });
 }
 
 /// The message and the help for a run that did not reach its end.
@@ -143,5 +120,5 @@ pub(crate) fn add_assessment(results: &mut Results, assessment: &Assessment, is_
         conditions.insert(conditions.partition_point(|other| other.verdict == Verdict::Fail), condition);
     }
     results.checks = assessment.check_results();
-    results.set_conditions(&conditions);
+    results.conditions = conditions;
 }

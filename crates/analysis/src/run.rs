@@ -216,7 +216,6 @@ pub fn checked(
 
 /// The checks and incidents of a single replication.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Assessment {
     /// The result of each of the scenario's expectations.
     pub checks: Vec<Check>,

@@ -38,8 +38,8 @@ pub fn object(run: &Run) -> Value {
         "services": of_kind("service"),
         "workloads": of_kind("workload"),
     });
-    for (metric, low, high) in results.ranges() {
-        object["ranges"][metric] = json!([low, high]);
+    for range in &results.ranges {
+        object["ranges"][range.metric] = json!([range.low, range.high]);
     }
     let optional_kinds =
         [("component", "components"), ("shard", "shards"), ("policy", "policies"), ("telemetry", "telemetry")];
@@ -54,7 +54,7 @@ pub fn object(run: &Run) -> Value {
     if !results.checks.is_empty() {
         object["checks"] = json!(results.checks);
     }
-    let alerts = results.alert_rules();
+    let alerts = &results.logs.alert_rules;
     if !alerts.is_empty() {
         object["alerts"] = alerts.iter().map(alert_object).collect();
     }
@@ -62,14 +62,11 @@ pub fn object(run: &Run) -> Value {
     if !missed.is_empty() {
         object["missed"] = missed.iter().map(missed_object).collect();
     }
-    if let Some(caveats) = results.tables.iter().find(|table| table.name == "caveats") {
-        let caveat = |row: &Vec<String>| json!({ "path": row[0], "message": row[1], "help": row[2] });
-        object["caveats"] = caveats.rows.iter().map(caveat).collect();
+    if !results.qualifications.caveats.is_empty() {
+        object["caveats"] = json!(results.qualifications.caveats);
     }
-    if let Some(row) =
-        results.tables.iter().find(|table| table.name == "calibration").and_then(|table| table.rows.first())
-    {
-        object["calibration"] = json!({ "verdict": row[0], "summary": row[1] });
+    if let Some(calibration) = &results.qualifications.calibration {
+        object["calibration"] = json!({ "verdict": calibration.verdict.label(), "summary": calibration.summary });
     }
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);
@@ -91,19 +88,13 @@ pub fn sample_object(assessment: &Assessment, explanation: &Results) -> Value {
         "with_incident": explanation.troubled,
         "described": explanation.sample().described + 1,
         "troubles": incident_objects(explanation),
-        "check_causes": check_causes(explanation),
+        "check_causes": json!(explanation.check_causes),
     })
-}
-
-/// The root cause of each failed check that no incident explains, and the effects that lead from it to the check.
-fn check_causes(results: &Results) -> Value {
-    let rows = results.entries(sim_core::root_cause::CHECK_CAUSES, ["check", "why"]).into_iter();
-    rows.map(|[check, why]| json!({ "check": check, "why": serde_json::from_str::<Value>(why).ok() })).collect()
 }
 
 fn incident_objects(results: &Results) -> Value {
     let mut objects: Value = results.troubles.iter().map(incident_object).collect();
-    for attribution in results.triggers() {
+    for attribution in &results.triggers {
         objects[attribution.incident]["trigger"] = json!(attribution);
     }
     objects

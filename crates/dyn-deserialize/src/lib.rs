@@ -24,7 +24,6 @@ use type_adapter::with_seed;
 
 /// Deserializes a `T` through trait objects, from any format.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Dynamic<T> {
     /// The deserialized value.
     pub value: T,

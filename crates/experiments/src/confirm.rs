@@ -44,7 +44,7 @@ pub fn confirm(
     progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> bool {
-    let inferred = results.triggers();
+    let inferred = results.triggers.clone();
     let Some(replication) = inferred.first().map(|first| first.replication) else { return true };
     progress.planned(1);
     let Some(original) = replay(scenario, inputs, replication, progress, stop) else { return false };

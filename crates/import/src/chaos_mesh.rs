@@ -4,7 +4,6 @@
 
 /// What a Chaos Mesh experiment does to the pods that it selects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "`Action::names` gives the name of each in Chaos Mesh")]
 pub enum Action {
     #[default]
     ContainerKill,

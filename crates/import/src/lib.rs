@@ -109,7 +109,6 @@ impl std::error::Error for ImportError {}
 
 /// Import options that cannot be inferred from the files.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The Compose profiles to enable. Without any, `COMPOSE_PROFILES` of the `.env` file applies.
     pub profiles: Vec<String>,

@@ -66,7 +66,6 @@ impl Serialize for Location {
 
 /// The origin of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Origin {
     /// The value is stated in an input file.
     File(Location),
@@ -146,7 +145,6 @@ impl Serialize for Origin {
 
 /// A value with its origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Sourced<T> {
     /// The value.
     pub value: T,
@@ -205,7 +203,6 @@ impl Origins {
 
 /// One setting of the generated scenario, with its path and origins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct DraftValue {
     /// The value's path, in the syntax of `--set`.
     pub path: String,

@@ -56,7 +56,6 @@ pub(crate) struct Objection {
 
 /// A capacity limit or other property that calibration could not determine from the telemetry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Unknown {
     /// The subject of the unknown. It is the name of one or more services, a component or a workload, or else one of
     /// the words `calls`, `traces`, `traffic` and `sampling`.

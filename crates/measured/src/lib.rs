@@ -77,7 +77,6 @@ pub struct Recordings {
 
 /// Settings that cannot always be inferred from the telemetry files.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// The fraction of requests that have a trace, from 0 to 1. A ratio derived from a log or request counter takes
     /// precedence.

@@ -21,7 +21,6 @@ pub struct ImportSummary {
 
 /// A calibrated scenario, and how far it can be trusted.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Calibration {
     /// The calibrated scenario file. Its `calibration` field records the verdict, the summary and the capacity limits
     /// that could not be determined.
@@ -49,7 +48,6 @@ pub struct Calibration {
 
 /// A total that was counted in the files, and the same total in a simulation of the calibrated scenario.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Reconciled {
     /// What was counted, such as "requests to web".
     pub what: String,
@@ -67,7 +65,6 @@ pub struct Reconciled {
 
 /// How a simulated total compares with a recorded one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Agreement {
     /// They are the same, within a tolerance.
     Agrees,
@@ -93,7 +90,6 @@ impl Agreement {
 
 /// The result of validating a calibrated scenario at its entry points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Verdict {
     /// The scenario matches a part of the recording that was not used for fitting.
     Matches,

@@ -25,7 +25,6 @@ const VALID_INTERVALS: u64 = 4;
 
 /// A part of the monitoring configuration that would exceed a resource limit in a run. See [`Watch::excesses`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Excess {
     /// The index of a rule file, and an error for each of its rules and groups that exceeds a limit.
     Rules(usize, Vec<Problem>),

@@ -18,7 +18,6 @@ const DEFAULT_CAP: u32 = 200;
 
 /// A scenario, and the settings of the search for its capacity.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Question {
     /// The name of the only workload to scale. By default all workloads scale together.
     pub workload: Option<String>,
@@ -44,7 +43,6 @@ pub struct Question {
 
 /// The kind of failure under which the checks must still pass in a capacity analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Survive {
     /// The loss of any one replica.
     Pod,
@@ -56,7 +54,6 @@ pub enum Survive {
 
 /// A load for which to size a system.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Target {
     /// A multiple of the scenario's current load, such as `3x`.
     Times(f64),

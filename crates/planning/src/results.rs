@@ -9,7 +9,6 @@ use sim_core::results::Verdict;
 
 /// The capacity of a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Capacity {
     /// The name of the scenario.
     pub scenario: String,
@@ -98,7 +97,6 @@ impl Capacity {
 
 /// The unknown that lowers the load limit most.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct WidestUnknown {
     /// Its name in the scenario's `unknowns`.
     pub name: String,
@@ -114,7 +112,6 @@ pub struct WidestUnknown {
 
 /// The bound that the utilisation law puts on the throughput: the cores, divided by the CPU time of a request.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct UtilisationBound {
     /// The service whose cores are used up first. `None` if those of the nodes are.
     pub service: Option<String>,
@@ -124,7 +121,6 @@ pub struct UtilisationBound {
 
 /// A run that supports the answer, and that `gameday run` can repeat.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Recommended {
     /// The request rate of the run.
     pub rate: f64,
@@ -139,7 +135,6 @@ pub struct Recommended {
 /// The outcome of the search for the highest load at which the checks pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Status {
     /// The checks pass up to a load, and fail above it.
     Limited,
@@ -154,7 +149,6 @@ pub enum Status {
 
 /// The result of one check at one load level.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CheckValue {
     /// A description of the check, such as "users SLO within 500ms at least 99%".
     pub check: String,
@@ -174,7 +168,6 @@ pub struct CheckValue {
 
 /// A service or component that limits the load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Bottleneck {
     /// The name of the service or component.
     pub name: String,
@@ -195,7 +188,6 @@ pub struct Bottleneck {
 
 /// The highest load at which a system recovers by itself from a short overload.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Recovery {
     /// The highest rate at which the system recovers, up to its capacity. It is 0 if the system never recovered.
     pub max_rate: f64,
@@ -213,7 +205,6 @@ pub struct Recovery {
 
 /// The cheapest capacity settings, such as replica and node counts, that were found to handle a target load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Sizing {
     /// The target rate.
     pub rate: f64,
@@ -239,7 +230,6 @@ pub struct Sizing {
 
 /// A setting and its new value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Change {
     /// The path of the setting.
     pub path: String,
@@ -251,7 +241,6 @@ pub struct Change {
 
 /// The cost of a system before and after resizing.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Cost {
     /// The unit of cost: "$/h", "nodes", "cores" (requested by pods) or "replicas". The first of these that the
     /// scenario supports is used.
@@ -264,7 +253,6 @@ pub struct Cost {
 
 /// The result of varying each guessed value, from a tenth to ten times.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Guesses {
     /// The number of lines that are marked as guesses.
     pub count: usize,
@@ -277,7 +265,6 @@ pub struct Guesses {
 
 /// A guessed value that changes the capacity result within its range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct GuessEffect {
     /// The line number of the guess in the scenario, counted from 1.
     pub line: usize,
@@ -293,7 +280,6 @@ pub struct GuessEffect {
 
 /// The request metrics at one load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct CurvePoint {
     /// The offered rate.
     pub rate: f64,

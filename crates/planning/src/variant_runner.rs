@@ -44,7 +44,6 @@ impl<'a> Runner<'a> {
 
 /// An error that prevents a capacity analysis or a review.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Error {
     /// The requested analysis does not apply to the scenario. Holds the reason.
     Unsuitable(String),

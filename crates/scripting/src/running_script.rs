@@ -150,6 +150,5 @@ pub(crate) fn constant(parameter: &Parameter) -> Dynamic {
         Parameter::Integer(value) => (*value as f64).into(),
         Parameter::Float(value) => (*value).into(),
         Parameter::Text(text) => quantity(text).map_or_else(|| text.as_str().into(), Dynamic::from_float),
-        _ => unreachable!("every kind of parameter has a value"),
     }
 }

@@ -62,7 +62,6 @@ pub struct Limits<'a> {
 
 /// How a search chooses its next schedule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Strategy {
     /// Draws every schedule independently.
     #[default]

@@ -15,7 +15,6 @@ const PASSING_USE_MAX: f64 = 0.99;
 
 /// An incident of one run.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Incident {
     /// The kind of harm.
     pub harm: Harm,

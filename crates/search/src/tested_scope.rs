@@ -16,7 +16,6 @@ use crate::surviving_replicas::UNCONFINED;
 
 /// Why a kind of fault was not tested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Untested {
     /// The fault was injected, but never had an effect.
     NoEffect,
@@ -48,7 +47,6 @@ impl Untested {
 
 /// What a search covered.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Scope {
     /// The incidents that occur without faults, in the first baseline run that has any.
     pub baseline_incidents: Vec<Incident>,

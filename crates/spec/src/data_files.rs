@@ -15,7 +15,6 @@ pub type OpenedFiles = Arc<BTreeMap<String, String>>;
 
 /// Where a scenario's data files are: in a folder, or built into the binary. A file in the folder wins.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct DataFiles<'a> {
     folder: &'a Path,
     built_in: &'static [(&'static str, &'static str)],

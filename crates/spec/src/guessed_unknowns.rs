@@ -26,7 +26,6 @@ pub const MEMORY_GUESS: f64 = 0.6;
 
 /// What a guessed value describes.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum GuessedQuantity {
     Rate,
     ServiceTime,

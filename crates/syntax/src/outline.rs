@@ -19,7 +19,6 @@ pub struct Outline<'a> {
 
 /// A field, map entry or element of a value in brackets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Member {
     /// The member's key without quotes. Empty for a list or tuple element.
     pub name: String,

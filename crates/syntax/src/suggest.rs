@@ -46,7 +46,6 @@ pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
 
 /// An edit of the text that a diagnostic underlines, which an editor can make.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Correction {
     /// Writes a comma.
     Comma,

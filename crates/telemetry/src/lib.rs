@@ -22,7 +22,6 @@ pub use request_statistics::{Interval, Latency, RequestStats, ServiceName, Vanta
 
 /// The telemetry of any number of files.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Telemetry {
     /// The spans.
     pub traces: traces::Traces,
@@ -34,7 +33,6 @@ pub struct Telemetry {
 
 /// The period to read, and the details of a log's format that cannot be detected from the file.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ReadOptions {
     /// The unit of the logged durations, in seconds (0.001 for milliseconds). It is used if neither the log format nor
     /// the field name implies a unit.
@@ -47,7 +45,6 @@ pub struct ReadOptions {
 
 /// What was read from one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FileReport {
     /// The file name.
     pub file: String,

@@ -2,7 +2,6 @@
 
 /// The requests of one route at one service within a time window, each counted once.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct RequestStats {
     /// The service that handled the requests; `None` if the source does not say, as in a plain nginx log.
     pub service: Option<ServiceName>,
@@ -68,7 +67,6 @@ pub struct Interval {
 
 /// A latency distribution.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Latency {
     /// At most 2,000 equally likely values in seconds, in ascending order.
     pub samples: Vec<f64>,

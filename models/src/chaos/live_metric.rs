@@ -30,7 +30,6 @@ pub enum LiveSource {
 
 /// What to compute from calls, or from the values that a component reports.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the variants are named after their metrics")]
 pub enum Statistic {
     Rate,
     Failed,
@@ -42,7 +41,6 @@ pub enum Statistic {
 
 /// A value that a service has at each instant.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the variants are named after their metrics")]
 pub enum ServiceLevel {
     Waiting,
     InService,

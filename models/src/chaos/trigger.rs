@@ -18,7 +18,6 @@ use crate::world::{Event, Fact, World};
 
 /// A simulation event that a schedule can react to in [`Recur::occurred`](super::Recur::occurred).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "`from` and `to` are the old and new values")]
 pub enum Occurrence {
     /// A service's number of ready replicas changed.
     Ready { service: ServiceId, from: u32, to: u32 },

@@ -19,7 +19,6 @@ const FAILURES_MAX: usize = 100_000;
 
 /// Everything that one injection of a fault hit.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Victims {
     /// The pods that were hit, or that ran on a node that was hit, by replica set and serial number. A network fault
     /// has them only if it reaches their probes.

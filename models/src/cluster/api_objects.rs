@@ -20,7 +20,6 @@ use crate::cpu::CpuUsage;
 
 /// The status of a pod.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct PodObject {
     /// The replica set that owns the pod.
     pub replica_set: ReplicaSetId,
@@ -42,7 +41,6 @@ pub struct PodObject {
 
 /// The status of a container.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct ContainerObject {
     /// The container's current state.
     pub state: ContainerState,
@@ -61,7 +59,6 @@ pub struct ContainerObject {
 
 /// The state of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ContainerState {
     /// The container is waiting for its image or its volume.
     Creating,
@@ -77,7 +74,6 @@ pub enum ContainerState {
 
 /// The status of a Deployment or StatefulSet: a replica set with all its later versions.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct WorkloadObject {
     /// The desired number of replicas.
     pub desired: u32,
@@ -99,7 +95,6 @@ pub struct WorkloadObject {
 
 /// The status of a replica set.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct ReplicaSetObject {
     /// The id of the replica set.
     pub id: ReplicaSetId,
@@ -117,7 +112,6 @@ pub struct ReplicaSetObject {
 
 /// The status of a node.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct NodeObject {
     /// The node's id and zone.
     pub place: Place,

@@ -16,7 +16,6 @@ const REFUSALS_MAX: usize = 10_000;
 
 /// Why a pod is not ready. The reasons that matter most come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Unready {
     /// A ResourceQuota keeps the pod from being created.
     OverQuota,
@@ -34,7 +33,6 @@ pub enum Unready {
 
 /// A failure of a pod that has not become ready since an earlier failure, or since it replaced another pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FailedStart {
     pub replica_set: ReplicaSetId,
     /// The pod's number in its replica set.
@@ -49,7 +47,6 @@ pub struct FailedStart {
 
 /// A running process that has not become ready, after a restart or in place of another pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PendingStart {
     pub replica_set: ReplicaSetId,
     /// The pod's number in its replica set.
@@ -62,7 +59,6 @@ pub struct PendingStart {
 
 /// A period in which the disruption budget of a service refused all evictions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RefusedEvictions {
     /// The service that the budget protects.
     pub service: ServiceId,

@@ -13,7 +13,6 @@ use crate::world::{Due, Event, Fact, World};
 
 /// A decision of a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Command {
     /// Sets the desired replica count. For a service with releases, this is the total over all versions.
     Scale { replica_set: ReplicaSetId, replicas: u32 },

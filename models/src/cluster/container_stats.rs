@@ -13,7 +13,6 @@ use crate::cpu::CpuUsage;
 
 /// The statistics of one container of a service's pods, over one sampling interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct ContainerStats {
     /// The number of container restarts.
     pub restarts: u64,

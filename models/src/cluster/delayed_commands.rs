@@ -14,7 +14,6 @@ const DELAY_MIN: SimDuration = SimDuration::from_secs(30);
 
 /// A command that waited for the control plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DelayedCommand {
     /// The command.
     pub command: Command,

@@ -8,6 +8,7 @@ use gameday_algorithms::self_healing::Incident;
 use gameday_algorithms::support::labelled::labelled;
 use gameday_algorithms::support::table::Id;
 use sim_core::Time;
+use sim_core::logs::NodeState;
 use sim_core::sim::Cx;
 
 use super::Cluster;
@@ -124,14 +125,14 @@ impl World {
         self.cluster.stops
     }
 
-    /// Returns the place of each node of a pool, and its actual state: `up`, `cordoned`, `down` or `removed`.
-    pub fn node_states(&self) -> impl Iterator<Item = (Place, &'static str)> {
+    /// Returns the place of each node of a pool, and its actual state.
+    pub fn node_states(&self) -> impl Iterator<Item = (Place, NodeState)> {
         self.cluster.nodes.iter().filter(|node| node.pool.is_some()).map(|node| {
             let state = match node {
-                _ if node.removed => "removed",
-                _ if !node.alive => "down",
-                _ if node.cordoned => "cordoned",
-                _ => "up",
+                _ if node.removed => NodeState::Removed,
+                _ if !node.alive => NodeState::Down,
+                _ if node.cordoned => NodeState::Cordoned,
+                _ => NodeState::Up,
             };
             (node.place, state)
         })

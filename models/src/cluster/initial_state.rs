@@ -19,7 +19,6 @@ use crate::world::World;
 
 /// The condition of a pod when the run begins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum PodCondition {
     /// The pod is ready.
     #[default]
@@ -35,7 +34,6 @@ pub enum PodCondition {
 
 /// A pod that exists when the run begins.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct InitialPod {
     set: ReplicaSetId,
     node: Option<NodeId>,

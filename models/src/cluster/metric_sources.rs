@@ -21,7 +21,6 @@ const TOLERANCE: f64 = 1.1;
 
 /// How one signal reaches its autoscaler. The default is the true value, at once.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SignalView {
     /// The service that answers the autoscaler's queries.
     pub through: Option<ServiceId>,

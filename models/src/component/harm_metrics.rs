@@ -24,10 +24,8 @@ pub type Names = &'static [&'static str];
 /// assert_eq!(signals[1].harm(), Harm::Redelivery);
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HarmSignal {
     /// Every counted event is harmful, however rare.
-    #[non_exhaustive]
     Every {
         /// The kind of harm.
         harm: Harm,
@@ -35,7 +33,6 @@ pub enum HarmSignal {
         events: Names,
     },
     /// A few events are normal, but a high or rising rate is harm.
-    #[non_exhaustive]
     Rate {
         /// The kind of harm.
         harm: Harm,
@@ -49,7 +46,6 @@ pub enum HarmSignal {
     },
     /// Unprocessed work accumulates. The consumer of that work is the first endpoint in
     /// [`Settings::calls`](super::Settings::calls), if there is one.
-    #[non_exhaustive]
     Backlog {
         /// The gauges that count the unprocessed items.
         level: Names,
@@ -59,7 +55,6 @@ pub enum HarmSignal {
         delay: &'static str,
     },
     /// The component degrades responses on purpose, even while nothing fails, so these responses do not count as harm.
-    #[non_exhaustive]
     DegradedByDesign {
         /// The counters of the deliberately degraded responses.
         events: Names,

@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 /// trip comes before the operation, so a request that times out never takes effect and causes no duplicate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Location {
     /// Region of the component's servers. Default: the first of `regions` in which a service that uses it runs.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,7 +35,6 @@ impl Location {
 
 /// A resolved [`Location`], for [`World::locate_component`](crate::world::World::locate_component).
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Host {
     /// The region of the component's servers.
     pub region: RegionId,

@@ -10,7 +10,6 @@ use sim_core::{Cores, SettingsError, SimDuration, Time};
 /// if slow start holds back its traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ProcessWarmUp {
     /// How many times as much CPU time a request needs when the process starts to listen. The factor falls linearly
     /// to 1.
@@ -45,7 +44,6 @@ impl ProcessWarmUp {
 
 /// How the pods of a service use CPU.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct CpuSettings {
     /// The CPU limit, which is enforced as a CFS quota.
     pub limit: Option<Cores>,

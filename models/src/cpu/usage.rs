@@ -8,7 +8,6 @@ use super::cgroup::{CORE, Counters};
 
 /// The CPU statistics of a service's pods over an interval. Times are in CPU seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct CpuUsage {
     /// The number of CFS periods that elapsed in pods with a CPU limit. Periods in which a pod is idle are not counted.
     pub periods: u64,

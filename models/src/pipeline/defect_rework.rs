@@ -15,7 +15,6 @@ const TAKES_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// A push that corrects an earlier one. Pushes are numbered within their pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reworked {
     /// The pipeline of both pushes.
     pub pipeline: PipelineId,

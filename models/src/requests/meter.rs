@@ -16,7 +16,6 @@ use super::call::Origin;
 
 /// Where a request is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Viewpoint {
     /// Counted in the server's process. Every response counts, even if the caller no longer waits for it.
     Server,
@@ -31,7 +30,6 @@ pub enum Viewpoint {
 
 /// The labels that identify one request counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct MeterKey {
     /// The replica whose current process counted these requests. It is `None` if the counting process has since exited,
     /// or if the requests were not counted in a process.
@@ -55,7 +53,6 @@ impl MeterKey {
 
 /// A latency histogram.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct LatencyCounts {
     /// The requests in each bucket of [`RequestMeter::bounds`], followed by those above the last bound.
     pub buckets: Vec<u64>,

@@ -16,7 +16,6 @@ use crate::cluster::{IssuedId, PodEvent};
 
 /// An event that is scheduled for a point in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Event {
     /// An open workload's next request arrives.
     Arrive(WorkloadId),

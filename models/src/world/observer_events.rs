@@ -23,7 +23,6 @@ use crate::requests::attribution::{DegradationCause, Holder, QueuedReplicas, Rep
 
 /// Something that happened in the simulation, as reported to observers.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the fields are ids or self-explanatory")]
 pub enum Fact {
     /// A call began; it may take several attempts. For a client request, `customer` holds the workload and region.
     Called {

@@ -67,9 +67,11 @@ fn headline(results: &Results) -> String {
 /// What a run that passes has been through, without a final full stop.
 fn survived(results: &Results) -> String {
     let mut events = Vec::new();
-    for (table, kind) in [("faults", "fault"), ("actions", "action")] {
+    let faults = Vec::from_iter(results.logs.faults.iter().map(|injection| &injection.fault));
+    let actions = Vec::from_iter(results.logs.actions.iter().map(|action| &action.action));
+    for (names, kind) in [(faults, "fault"), (actions, "action")] {
         let mut counts = BTreeMap::<&str, u32>::new();
-        for [name] in results.entries(table, [kind]) {
+        for name in names {
             *counts.entry(name).or_default() += 1;
         }
         for (name, count) in counts {

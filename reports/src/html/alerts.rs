@@ -16,7 +16,7 @@ const RULES_MAX: usize = 400;
 const UNFOLDED_MAX: usize = 15;
 
 pub(super) fn section(results: &Results) -> Markup {
-    let mut rules = results.alert_rules();
+    let mut rules = results.logs.alert_rules.clone();
     if rules.is_empty() {
         return Markup::default();
     }

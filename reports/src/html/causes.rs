@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::Markup;
+use sim_core::logs::FirstCause;
 use sim_core::results::Results;
 
 use super::table::{Column, table};
@@ -14,7 +15,7 @@ const CAUSES_MAX: usize = 12;
 
 /// The table of causes, if any request failed or was slow.
 pub(super) fn section(results: &Results) -> Markup {
-    let mut all = results.entries("causes", ["cause", "at", "caller", "workload", "failed", "late", "from_s", "to_s"]);
+    let mut all = Vec::from_iter(&results.logs.causes);
     if all.is_empty() {
         return Markup::default();
     }
@@ -23,20 +24,17 @@ pub(super) fn section(results: &Results) -> Markup {
     let involved: BTreeMap<_, _> = ranking.involved().iter().rev().map(|(subject, _)| (subject.1, *subject)).collect();
     // Causes at a service or component that is involved in an incident come first. The sort is stable, so ties stay
     // ordered by frequency.
-    ranking.sort(&mut all, |row| (involved.get(row[1]).copied().unwrap_or_default(), 0.0));
-    let text = |at: usize| all.iter().take(CAUSES_MAX).map(|row| row[at].to_owned()).collect::<Vec<_>>();
-    let number = |at: usize, shown: fn(f64) -> String| {
-        text(at).into_iter().map(|cell| cell.parse().map_or(cell, shown)).collect()
-    };
+    ranking.sort(&mut all, |row| (involved.get(row.at.as_str()).copied().unwrap_or_default(), 0.0));
+    let cells = |cell: fn(&FirstCause) -> String| all.iter().take(CAUSES_MAX).map(|row| cell(row)).collect();
     let columns = [
-        Column::names("first cause", text(0).iter().map(|cause| format::cause(cause).to_owned()).collect()),
-        Column::text("location", text(1)),
-        Column::text("caller", text(2)),
-        Column::text("workload", text(3)),
-        Column::numbers("failed", number(4, format::count)),
-        Column::numbers("slow", number(5, format::count)),
-        Column::numbers("start", number(6, format::clock)),
-        Column::numbers("end", number(7, format::clock)),
+        Column::names("first cause", cells(|row| format::cause(row.cause).to_owned())),
+        Column::text("location", cells(|row| row.at.clone())),
+        Column::text("caller", cells(|row| row.caller.clone())),
+        Column::text("workload", cells(|row| row.workload.clone())),
+        Column::numbers("failed", cells(|row| format::count(row.failed as f64))),
+        Column::numbers("slow", cells(|row| format::count(row.late as f64))),
+        Column::numbers("start", cells(|row| format::clock(row.from_s))),
+        Column::numbers("end", cells(|row| format::clock(row.to_s))),
     ];
     let scope = crate::summary::sample::in_described(results);
     let more = match all.len() {

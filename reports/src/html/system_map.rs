@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
+use sim_core::logs::{Health, JournalEntry, JournalEvent, Logs, PodHolder};
 use sim_core::results::Results;
 
 use super::parts;
@@ -43,17 +44,17 @@ fn path((kind, name): Subject<'_>) -> String {
 
 /// The format is the type `MapData` of `map/timeline.js`.
 fn data(results: &Results) -> Option<Value> {
-    let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
-    let uses = results.entries("component_uses", ["service", "component"]);
-    let ends = calls.iter().flat_map(|&[kind, caller, callee, ..]| [(kind, caller), ("service", callee)]);
+    let Logs { call_graph: calls, component_uses: uses, .. } = &results.logs;
+    let ends = calls.iter().flat_map(|edge| [(edge.caller_kind, edge.caller.as_str()), ("service", &edge.callee)]);
     let ends =
-        ends.chain(uses.iter().flat_map(|&[service, component]| [("service", service), ("component", component)]));
+        ends.chain(uses.iter().flat_map(|used| [("service", used.service.as_str()), ("component", &used.component)]));
     let mut seen = BTreeSet::new();
     let subjects = Vec::from_iter(ends.filter(|subject| seen.insert(*subject)));
-    let number = |text: &str| text.parse().unwrap_or(0.0);
-    let links = calls.iter().map(|&[kind, caller, callee, rate, failed]| {
-        let failed = number(rate) * number(failed) / 100.0;
-        json!({ "from": path((kind, caller)), "to": path(("service", callee)), "rate": rounded(number(rate)), "failed": rounded(failed) })
+    let links = calls.iter().map(|edge| {
+        let rate = edge.calls_per_s.unwrap_or(0.0);
+        let failed = rate * edge.failed_pct.unwrap_or(0.0) / 100.0;
+        let [from, to] = [path((edge.caller_kind, &edge.caller)), path(("service", &edge.callee))];
+        json!({ "from": from, "to": to, "rate": rounded(rate), "failed": rounded(failed) })
     });
 
     let services = results.series.iter().find(|series| series.name == "calls" && series.kind == "service")?;
@@ -71,21 +72,20 @@ fn data(results: &Results) -> Option<Value> {
         let mean = |own: &[f64]| rounded(own.iter().filter(|value| value.is_finite()).sum::<f64>() / own.len() as f64);
         Some(Value::from_iter(values.chunks(merged).map(mean)))
     };
-    let histories = pod_states::histories(results, "service");
+    let histories = pod_states::histories(results, PodHolder::Service);
     let ranking = Ranking::new(results);
-    let types = results.entries("component_uses", ["component", "type"]);
-    let types = BTreeMap::from_iter(types.into_iter().map(|[name, kind]| (name, kind)));
+    let types = BTreeMap::from_iter(uses.iter().map(|used| (used.component.as_str(), used.component_type)));
     let part = |&(kind, name): &Subject<'_>| {
         let history = histories.iter().find(|own| kind == "service" && own.name == name);
         let every = history.map_or(1, |own| (own.samples.len() * histories.len()).div_ceil(POD_CHANGES_MAX).max(1));
         let pods = history.map(|own| {
-            let worst = own.samples.chunks(every).filter_map(|own| own.iter().max_by_key(|sample| sample.down()));
-            Value::from_iter(worst.chain(own.samples.last()).map(|sample| json!([sample.t_s, sample.pods])))
+            let worst = own.samples.chunks(every).filter_map(|own| own.iter().max_by_key(|sample| sample.pods.down));
+            Value::from_iter(worst.chain(own.samples.last()).map(|sample| json!([sample.t_s, sample.pods.by_state()])))
         });
-        let used = uses.iter().filter(|[service, _]| kind == "service" && *service == name);
+        let used = uses.iter().filter(|used| kind == "service" && used.service == name);
         json!({
             "kind": kind, "name": name, "path": path((kind, name)),
-            "steps": Value::from_iter(used.map(|[_, component]| json!({ "to": path(("component", component)) }))),
+            "steps": Value::from_iter(used.map(|used| json!({ "to": path(("component", &used.component)) }))),
             "calls": column((kind, name), "calls"), "ok": column((kind, name), "ok"),
             "failed": column((kind, name), "failed"), "pods": pods,
             "type": (kind == "component").then(|| types.get(name).copied().unwrap_or(kind)),
@@ -107,21 +107,22 @@ fn roles(results: &Results, store: &str) -> Value {
     let prefix = format!("{store} member ");
     let mut current = BTreeMap::new();
     let mut changes = Vec::new();
-    for [time, member, role] in results.entries("members", ["t_s", "member", "role"]) {
-        if let Some(member) = member.strip_prefix(&prefix)
-            && current.insert(member, role) != Some(role)
+    for status in &results.logs.members {
+        if let Some(member) = status.member.strip_prefix(&prefix)
+            && current.insert(member, status.role) != Some(status.role)
         {
-            changes.push(json!([time.parse::<f64>().ok(), member, role]));
+            changes.push(json!([status.t_s, member, status.role.label()]));
         }
     }
     Value::from(changes)
 }
 
 fn partitions(results: &Results) -> Value {
-    let rows = results.entries("partitions", ["from_s", "to_s", "part", "other_part", "description"]);
-    Value::from_iter(rows.into_iter().take(PERIODS_MAX).map(|[from, to, part, other_part, description]| {
-        let [from, to] = [from, to].map(|text| text.parse().unwrap_or(results.simulated_seconds));
-        json!({ "from": from, "to": to, "part": part, "other_part": other_part, "description": description })
+    Value::from_iter(results.logs.partitions.iter().take(PERIODS_MAX).map(|cut| {
+        json!({
+            "from": cut.from_s, "to": cut.to_s.unwrap_or(results.simulated_seconds),
+            "part": cut.part, "other_part": cut.other_part, "description": cut.description,
+        })
     }))
 }
 
@@ -138,14 +139,16 @@ fn worst_time(results: &Results) -> f64 {
 /// The periods in which a part was degraded or down, followed by those in which it was a root cause.
 fn marks(results: &Results, ranking: &Ranking<'_>) -> Value {
     let periods = ranking.health().concat();
-    let periods = periods.iter().filter(|[_, _, state, ..]| *state != "up").take(PERIODS_MAX);
-    let health = periods.map(|&[kind, name, state, from, to, _]| {
-        let [from, to] = [from, to].map(|text| text.parse::<f64>().ok());
-        let health = if state == "down" { "bad" } else { "doubt" };
-        json!({ "path": path((kind, name)), "from": from, "to": to, "text": state, "health": health, "isRoot": false })
+    let periods = periods.iter().filter(|period| period.state != Health::Up).take(PERIODS_MAX);
+    let health = periods.map(|period| {
+        let health = if period.state == Health::Down { "bad" } else { "doubt" };
+        json!({
+            "path": path((period.kind, &period.subject)), "from": period.from_s, "to": period.to_s,
+            "text": period.state.label(), "health": health, "isRoot": false,
+        })
     });
     // In the results of the library, the incidents may be those of another replication than the map.
-    let is_same = results.triggers().iter().all(|trigger| trigger.replication == results.sample().described);
+    let is_same = results.triggers.iter().all(|trigger| trigger.replication == results.sample().described);
     let incidents = results.troubles.iter().filter(|_| is_same);
     let roots = incidents.filter_map(|incident| {
         let cause = incident.why.chain.last()?;
@@ -161,20 +164,16 @@ fn marks(results: &Results, ranking: &Ranking<'_>) -> Value {
 fn data_marks(results: &Results) -> Vec<Value> {
     let mark = |name: &str, text: &str, from: f64, to: f64| json!({ "path": path(("component", name)), "from": from, "to": to, "text": text, "health": "bad", "isRoot": false });
 
-    let journal = results.entries("journal", ["t_s", "what", "of"]);
-    let seconds = |text: &str| text.parse::<f64>().unwrap_or(0.0);
-
     let mut marks = Vec::new();
     for incident in results.troubles.iter().filter(|incident| incident.harm() == Harm::LostWrites) {
         let [from, to] = [incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds)];
         marks.push(mark(&incident.subject, "lost writes", from, to));
 
-        let is_during =
-            |[time, _, name]: &&[&str; 3]| *name == incident.subject && (from..=to).contains(&seconds(time));
-        let mut during = journal.iter().filter(is_during);
-        while let Some([start, ..]) = during.find(|[_, what, _]| *what == "two primaries") {
-            let end = during.find(|[_, what, _]| *what == "one primary").map_or(to, |[time, ..]| seconds(time));
-            marks.push(mark(&incident.subject, "two primaries", seconds(start), end));
+        let is_during = |entry: &&JournalEntry| entry.subject == incident.subject && (from..=to).contains(&entry.t_s);
+        let mut during = results.logs.journal.iter().filter(is_during);
+        while let Some(start) = during.find(|entry| entry.event == JournalEvent::TwoPrimaries) {
+            let end = during.find(|entry| entry.event == JournalEvent::OnePrimary).map_or(to, |entry| entry.t_s);
+            marks.push(mark(&incident.subject, "two primaries", start.t_s, end));
         }
     }
     marks

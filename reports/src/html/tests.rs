@@ -6,7 +6,7 @@ use sim_core::results::Results;
 
 use super::metrics::{key_metrics, value_and_bounds};
 use super::page::Frame;
-use super::{cluster, report};
+use super::{event_logs, report};
 use crate::run_fixtures;
 
 /// Converts the page to XML by removing the doctype, the style sheet and the scripts, and closing the `meta` elements.
@@ -67,7 +67,7 @@ fn cluster_section_shows_metrics_and_truncated_logs() {
     };
     let lines: Vec<String> = section.descendants().filter(is_line).map(words).collect();
     let entries = lines.iter().filter(|line| line.contains("shop-")).count();
-    assert_eq!(entries, cluster::LOG_MAX);
+    assert_eq!(entries, event_logs::LOG_MAX);
     let later = |line: &&String| line.contains("shop-") || (line.contains("Desired") && !line.starts_with("0:05"));
     let shown: Vec<&str> = lines.iter().filter(|line| !later(line)).map(String::as_str).collect();
     insta::assert_snapshot!(shown.join("\n").replace('\u{a0}', " "), @"
@@ -141,7 +141,7 @@ fn scenario_text_is_escaped() {
     for series in &mut results.series {
         series.groups.iter_mut().for_each(|group| group.subject = evil.to_owned());
     }
-    results.tables = vec![run_fixtures::faults(&[(evil, "10", "500")])];
+    results.logs.faults = run_fixtures::faults(&[(evil, "10", "500")]);
     let page = report(&results, evil, evil, evil);
     well_formed(&page);
     let text = elements(&page);
@@ -162,9 +162,10 @@ fn page_of_a_large_run_stays_below_two_megabytes() {
             .map(|at| sim_core::results::Group { subject: subject(at), t_s: t_s.clone(), values: values.clone() })
             .collect();
     }
-    for table in &mut results.tables {
-        table.rows = table.rows.iter().cycle().take(10_000).cloned().collect();
-    }
+    let logs = &mut results.logs;
+    logs.healing = logs.healing.iter().cycle().take(10_000).cloned().collect();
+    logs.scaling = logs.scaling.iter().cycle().take(10_000).cloned().collect();
+    logs.faults = logs.faults.iter().cycle().take(10_000).cloned().collect();
     for at in 0..20 {
         let series = sim_core::results::Series { name: format!("unforeseen {at}"), ..results.series[1].clone() };
         results.series.push(series);

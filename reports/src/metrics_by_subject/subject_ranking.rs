@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use sim_core::harm::Harm;
+use sim_core::logs::{Health, HealthPeriod};
 use sim_core::order::Order;
 use sim_core::results::{Group, Results};
 
@@ -52,9 +53,6 @@ impl Role {
 /// The kind and name of a measured entity, such as `("service", "checkout")`.
 pub(crate) type Subject<'a> = (&'a str, &'a str);
 
-/// A row of the health table: kind, subject, state, start, end and evidence.
-pub(crate) type HealthPeriod<'a> = [&'a str; 6];
-
 /// The services and other entities involved in a run's incidents, most important first.
 #[derive(Clone, Debug)]
 pub(crate) struct Ranking<'a> {
@@ -69,9 +67,9 @@ pub(crate) struct Ranking<'a> {
 
 impl<'a> Ranking<'a> {
     pub(crate) fn new(results: &'a Results) -> Ranking<'a> {
-        let releases = results.entries("releases", ["release", "service"]).into_iter();
+        let releases = results.logs.releases.iter();
         // Insert in reverse, so that the first release wins if several have the same name.
-        let released = releases.rev().map(|[release, service]| (release, service)).collect();
+        let released = releases.rev().map(|event| (event.version.as_str(), event.service.as_str())).collect();
         let metrics = Index::new(results);
         let involved = Vec::new();
         let positions = BTreeMap::new();
@@ -152,21 +150,20 @@ impl<'a> Ranking<'a> {
         order
     }
 
-    /// Groups the health table's periods by entity. Entities are ordered by incident rank, then by how long they were
+    /// Groups the periods of health by entity. Entities are ordered by incident rank, then by how long they were
     /// degraded or down.
-    pub(crate) fn health(&self) -> Vec<Vec<HealthPeriod<'a>>> {
-        let periods = self.results.entries("health", ["kind", "subject", "state", "from_s", "to_s", "evidence"]);
-        let mut subjects: Vec<_> = periods.chunk_by(|a, b| a[..2] == b[..2]).map(<[_]>::to_vec).collect();
-        let weight = |[kind, _, state, from, to, _]: &HealthPeriod<'_>| {
-            let seconds = to.parse().unwrap_or(0.0) - from.parse().unwrap_or(0.0);
-            match (*kind, *state) {
-                ("run", _) => f64::INFINITY,
-                (_, "up") => 0.0,
-                (_, "down") => DOWN_WEIGHT * seconds,
-                _ => seconds,
-            }
+    pub(crate) fn health(&self) -> Vec<&'a [HealthPeriod]> {
+        let periods = &self.results.logs.health;
+        let mut subjects = Vec::from_iter(periods.chunk_by(|a, b| a.kind == b.kind && a.subject == b.subject));
+        let weight = |period: &HealthPeriod| match period.state {
+            _ if period.kind == "run" => f64::INFINITY,
+            Health::Up => 0.0,
+            Health::Degraded => period.to_s - period.from_s,
+            Health::Down => DOWN_WEIGHT * (period.to_s - period.from_s),
         };
-        self.sort(&mut subjects, |periods| ((periods[0][0], periods[0][1]), periods.iter().map(weight).sum()));
+        self.sort(&mut subjects, |&periods| {
+            ((periods[0].kind, periods[0].subject.as_str()), periods.iter().map(weight).sum())
+        });
         subjects
     }
 
@@ -174,8 +171,9 @@ impl<'a> Ranking<'a> {
     /// least to most healthy, because they have no common metric to sort by.
     pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
         let health = self.health();
-        let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0][0] == kind);
-        let places: BTreeMap<&str, usize> = of_kind.map(|(place, periods)| (periods[0][1], place)).collect();
+        let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0].kind == kind);
+        let places: BTreeMap<&str, usize> =
+            of_kind.map(|(place, periods)| (periods[0].subject.as_str(), place)).collect();
         let place = |name: &str| places.get(name).copied();
         let mut subjects = super::describe_subjects(self.results, kind);
         self.sort(&mut subjects, |&(name, _)| ((kind, name), place(name).map_or(f64::NAN, |place| -(place as f64))));
@@ -197,13 +195,11 @@ impl<'a> Ranking<'a> {
 /// Maps each service with failed calls to the calling service that saw the most failures. Each value is a pair: the
 /// caller's name, and its call rate multiplied by its failure percentage.
 fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
-    let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
-    let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);
     let mut worst: BTreeMap<&str, (&str, f64)> = BTreeMap::new();
-    for [kind, caller, callee, rate, failed] in calls {
-        let failures = number(rate) * number(failed);
-        if kind == "service" && failures > 0.0 && worst.get(callee).is_none_or(|(_, most)| failures >= *most) {
-            worst.insert(callee, (caller, failures));
+    for edge in results.logs.call_graph.iter().filter(|edge| edge.caller_kind == "service") {
+        let failures = edge.calls_per_s.unwrap_or(0.0) * edge.failed_pct.unwrap_or(0.0);
+        if failures > 0.0 && worst.get(edge.callee.as_str()).is_none_or(|(_, most)| failures >= *most) {
+            worst.insert(&edge.callee, (&edge.caller, failures));
         }
     }
     worst

@@ -4,6 +4,7 @@
 //! alternative text is derived from the same data, so it always agrees with the picture.
 
 use plotters::style::RGBColor;
+use sim_core::logs::Health;
 
 use super::axis::Axis;
 use super::event_periods::{Window, kinds};
@@ -236,41 +237,20 @@ pub(crate) struct Period {
     pub(crate) evidence: String,
 }
 
-/// The health state of a service or other entity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
-    Up,
-    Degraded,
-    Down,
+pub(crate) const fn health_color(health: Health) -> RGBColor {
+    match health {
+        Health::Up => GREEN,
+        Health::Degraded => ORANGE,
+        Health::Down => VERMILION,
+    }
 }
 
-impl Health {
-    pub(crate) const ALL: [Health; 3] = [Health::Up, Health::Degraded, Health::Down];
-
-    /// The name of the state in the results.
-    pub(crate) const fn label(self) -> &'static str {
-        match self {
-            Health::Up => "up",
-            Health::Degraded => "degraded",
-            Health::Down => "down",
-        }
-    }
-
-    pub(crate) const fn color(self) -> RGBColor {
-        match self {
-            Health::Up => GREEN,
-            Health::Degraded => ORANGE,
-            Health::Down => VERMILION,
-        }
-    }
-
-    /// The height of this state's bar, as a fraction of the row height.
-    pub(crate) const fn height(self) -> f64 {
-        match self {
-            Health::Up => 0.3,
-            Health::Degraded => 0.65,
-            Health::Down => 1.0,
-        }
+/// The height of a state's bar, as a fraction of the row height.
+pub(crate) const fn health_height(health: Health) -> f64 {
+    match health {
+        Health::Up => 0.3,
+        Health::Degraded => 0.65,
+        Health::Down => 1.0,
     }
 }
 

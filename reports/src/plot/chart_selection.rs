@@ -23,6 +23,7 @@ pub(super) mod run_overlay;
 mod shown_services;
 
 use plotters::style::RGBColor;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric;
 use sim_core::results::{Distribution, Group, Results, Series};
 use sim_core::root_cause::Cause;
@@ -218,7 +219,7 @@ impl<'a> Chooser<'a> {
         let chain = &self.results.troubles.first()?.why.chain;
         let explains = |chart: &Chart, cause: &Cause| {
             let Caption { name, key, .. } = chart.caption();
-            *key == cause.at && (name.starts_with("raft-") || cause.kind == "overload")
+            *key == cause.at && (name.starts_with("raft-") || cause.kind == CauseKind::Overload)
         };
         events.iter().position(|chart| chain.iter().any(|cause| explains(chart, cause)))
     }

@@ -3,6 +3,8 @@
 //! The values are part of the output format and never change, so pages and charts translate them here. A value that is
 //! not listed is shown as it is. The `play` page has the same labels in `html/map/map.js` and `panels.js`.
 
+use sim_core::logs::JournalEvent;
+
 use crate::format;
 
 /// The label of the whole run's row in health views. The run has no name in the results.
@@ -15,31 +17,31 @@ pub(super) fn located_cause(subject: &str) -> String {
         .map_or_else(|| subject.to_owned(), |(kind, name)| format!("{} at {name}", format::cause(kind)))
 }
 
-/// The label of a value in the `what` column of journal.csv.
-pub(crate) fn event(event: &str) -> &str {
+/// The label of an event of the journal.
+pub(crate) fn event(event: JournalEvent) -> &'static str {
     match event {
-        "strike" => "injected",
-        "mended" => "fault ended",
-        "taken back" => "reverted",
-        "steady" => "steady state met",
-        "broken" => "steady state violated",
-        "halted" => "experiment aborted",
-        "breaker" => "circuit breaker",
-        "leads" => "leader elected",
-        "promise broken" => "safety violation",
-        "names renewed" => "DNS updates resumed",
-        "names not renewed" => "DNS updates stopped",
-        "healed" => "recovered",
-        "not healed" => "recovery failed",
-        "not healed yet" => "recovery in progress",
-        other => other,
+        JournalEvent::Injected => "injected",
+        JournalEvent::FaultEnded => "fault ended",
+        JournalEvent::ActionReverted => "reverted",
+        JournalEvent::SteadyStateMet => "steady state met",
+        JournalEvent::SteadyStateViolated => "steady state violated",
+        JournalEvent::Halted => "experiment aborted",
+        JournalEvent::Breaker => "circuit breaker",
+        JournalEvent::NewLeader => "leader elected",
+        JournalEvent::Violation => "safety violation",
+        JournalEvent::DnsRenewed => "DNS updates resumed",
+        JournalEvent::DnsStale => "DNS updates stopped",
+        JournalEvent::Healed => "recovered",
+        JournalEvent::NotHealed => "recovery failed",
+        JournalEvent::NotHealedYet => "recovery in progress",
+        other => other.label(),
     }
 }
 
-/// Converts the `how` column of a journal.csv entry to display text. For the end of a fault, "strike 3" becomes
+/// Converts the details of a journal entry to display text. For the end of a fault, "strike 3" becomes
 /// "injection 3".
-pub(crate) fn event_details(event: &str, details: &str) -> String {
-    match details.strip_prefix("strike ").filter(|_| event == "mended") {
+pub(crate) fn event_details(event: JournalEvent, details: &str) -> String {
+    match details.strip_prefix("strike ").filter(|_| event == JournalEvent::FaultEnded) {
         Some(number) => format!("injection {number}"),
         None => details.to_owned(),
     }
@@ -98,8 +100,8 @@ mod tests {
     fn display_labels_replace_known_values_but_not_user_supplied_names() {
         assert_eq!(located_cause("wait for a worker at slow server"), "queueing for a worker at slow server");
         assert_eq!(located_cause("network at shop at home"), "network at shop at home");
-        assert_eq!(event_details("mended", "strike 3"), "injection 3");
-        assert_eq!(event_details("strike", "strike 3"), "strike 3");
+        assert_eq!(event_details(JournalEvent::FaultEnded, "strike 3"), "injection 3");
+        assert_eq!(event_details(JournalEvent::Injected, "strike 3"), "strike 3");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Reads the active periods of faults, operator actions, releases and alerts from the result tables.
+//! Reads the active periods of faults, operator actions, releases and alerts from the event logs.
 //!
 //! A fault lasts until it is cleared, or until the run ends. An instantaneous fault, such as killing a process, has
 //! nothing to clear, so its period has zero length.
@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::alert::AlertOutcome;
+use sim_core::logs::{AlertEpisode, Push};
 use sim_core::order::Order;
 use sim_core::results::Results;
 
@@ -36,10 +37,17 @@ pub(crate) fn kinds<'a>(windows: impl IntoIterator<Item = &'a Window>) -> String
 
 /// The periods of all faults, operator actions, releases and firing alerts, ordered by start time.
 pub(crate) fn windows(results: &Results) -> Vec<Window> {
-    let mut all = periods(results, "faults", ["fault", "begun_s", "ended_s"]);
-    all.extend(periods(results, "actions", ["action", "done_s", "ended_s"]));
+    let logs = &results.logs;
+    let mut all = Vec::new();
+    for fault in &logs.faults {
+        all.push(period(results, "faults", &fault.fault, fault.begun_s, fault.ended_s));
+    }
+    for action in &logs.actions {
+        all.push(period(results, "actions", &action.action, action.done_s, action.ended_s));
+    }
     // Mark each pipeline deployment separately, because a pipeline may deploy the same release several times.
-    let deployments = periods(results, "pushes", ["change", "deploying_s", "deployed_s"]);
+    let deployment = |push: &Push| Some(period(results, "releases", &push.change, push.deploying_s?, push.deployed_s));
+    let deployments = Vec::from_iter(logs.pushes.iter().filter_map(deployment));
     for release in releases(results) {
         let times = deployments.iter().filter(|deployment| deployment.name == release.name);
         let times: Vec<(f64, f64)> = times.map(|deployment| (deployment.from_s, deployment.to_s)).collect();
@@ -55,14 +63,15 @@ pub(crate) fn windows(results: &Results) -> Vec<Window> {
 fn releases(results: &Results) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     let mut places = BTreeMap::new();
-    for [time, service, release] in results.entries("releases", ["t_s", "service", "release"]) {
-        let (name, Ok(time)) = (format!("{service} {release}"), time.parse::<f64>()) else { continue };
+    for event in &results.logs.releases {
+        let name = format!("{} {}", event.service, event.version);
+        let time = event.t_s;
         let at = *places.entry(name.clone()).or_insert(windows.len());
         if at == windows.len() {
             windows.push(Window {
                 name,
                 kind: "releases",
-                service: Some(service.to_owned()),
+                service: Some(event.service.clone()),
                 from_s: time,
                 to_s: time,
             });
@@ -76,13 +85,14 @@ fn releases(results: &Results) -> Vec<Window> {
 /// regardless of the fault, because an always-firing Watchdog alert would cover the whole chart.
 fn alerts(results: &Results) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
-    let rules = results.alert_rules();
+    let rules = &results.logs.alert_rules;
     let with = |outcome| -> BTreeSet<&String> {
         rules.iter().filter(|rule| rule.outcome == outcome).map(|rule| &rule.alert).collect()
     };
     let by_fault = with(AlertOutcome::Fired);
     let without_fault = with(AlertOutcome::FiredWithoutFault);
-    let mut fired = periods(results, "alerts", ["alert", "firing_s", "ended_s"]);
+    let firing = |own: &AlertEpisode| Some(period(results, "alerts", &own.alert, own.firing_s?, own.ended_s));
+    let mut fired = Vec::from_iter(results.logs.alerts.iter().filter_map(firing));
     fired.retain(|alert| by_fault.contains(&alert.name) || !without_fault.contains(&alert.name));
     let mut latest: BTreeMap<String, usize> = BTreeMap::new();
     for alert in fired {
@@ -98,19 +108,15 @@ fn alerts(results: &Results) -> Vec<Window> {
     windows
 }
 
-/// Reads periods from the table `kind`. `columns` names the columns with the name, start and end.
-fn periods(results: &Results, kind: &'static str, columns: [&str; 3]) -> Vec<Window> {
-    let window = |[name, begun, ended]: [&str; 3]| {
-        let from_s = begun.parse::<f64>().ok()?;
-        let to_s = ended.parse().unwrap_or_else(|_| results.simulated_seconds.max(from_s));
-        Some(Window { name: name.to_owned(), kind, service: None, from_s, to_s })
-    };
-    results.entries(kind, columns).into_iter().filter_map(window).collect()
+/// A period that lasts until the end of the run if it has no end of its own.
+fn period(results: &Results, kind: &'static str, name: &str, from_s: f64, to_s: Option<f64>) -> Window {
+    let to_s = to_s.unwrap_or(results.simulated_seconds.max(from_s));
+    Window { name: name.to_owned(), kind, service: None, from_s, to_s }
 }
 
 #[cfg(test)]
 mod tests {
-    use sim_core::results::Table;
+    use sim_core::logs::ReleaseEvent;
 
     use super::*;
     use crate::run_fixtures;
@@ -118,12 +124,12 @@ mod tests {
     #[test]
     fn fault_periods_end_when_cleared_or_with_the_run() {
         let mut results = run_fixtures::quiet();
-        results.tables = vec![run_fixtures::faults(&[
+        results.logs.faults = run_fixtures::faults(&[
             ("Crash 1 of shop", "60", "60"),
             ("LoseNodes zone 1", "100", "300"),
             ("LoseNodes zone 1", "120", "400"),
             ("Drain", "200", ""),
-        ])];
+        ]);
         let lines = windows(&results)
             .into_iter()
             .map(|window| format!("{}: {} to {}", window.name, window.from_s, window.to_s));
@@ -139,8 +145,9 @@ mod tests {
     #[test]
     fn periods_distinguish_faults_from_releases() {
         let mut results = run_fixtures::quiet();
-        let row = |at: &str| [at, "shop", "v2"].map(str::to_owned).to_vec();
-        results.tables = vec![Table::new("releases", "t_s,service,release", vec![row("30"), row("90"), row("150")])];
+        let event =
+            |t_s| ReleaseEvent { t_s, service: "shop".to_owned(), version: "v2".to_owned(), ..Default::default() };
+        results.logs.releases = vec![event(30.0), event(90.0), event(150.0)];
         let only = windows(&results);
         let release = Window {
             name: "shop v2".to_owned(),
@@ -150,9 +157,9 @@ mod tests {
             to_s: 150.0,
         };
         assert_eq!((kinds(&only).as_str(), &only[..]), ("releases", &[release][..]));
-        results.tables.push(run_fixtures::faults(&[("Drain", "20", "")]));
+        results.logs.faults = run_fixtures::faults(&[("Drain", "20", "")]);
         assert_eq!(kinds(&windows(&results)), "faults and releases");
-        results.tables.remove(0);
+        results.logs.releases.clear();
         assert_eq!(kinds(&windows(&results)), "faults");
         assert_eq!(kinds(&[]), "");
     }

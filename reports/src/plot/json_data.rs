@@ -5,7 +5,10 @@
 
 use serde_json::{Value, json};
 
-use super::chart::{Chart, HealthChart, HealthRow, HeatChart, HeatColumns, Line, LineChart, LineStyle, Period, XAxis};
+use super::chart::{
+    Chart, HealthChart, HealthRow, HeatChart, HeatColumns, Line, LineChart, LineStyle, Period, XAxis, health_color,
+    health_height,
+};
 use super::event_periods::Window;
 use super::shaded_periods::split;
 use super::style::{HEAT, hex};
@@ -80,7 +83,7 @@ fn heat(chart: &HeatChart) -> Option<Value> {
 
 fn health_timeline(chart: &HealthChart) -> Value {
     let period = |Period { health, from_s, to_s, .. }: &Period| {
-        json!([from_s, to_s, health.label(), hex(health.color()), health.height()])
+        json!([from_s, to_s, health.label(), hex(health_color(*health)), health_height(*health)])
     };
     let row = |row: &HealthRow| {
         let periods: Value = row.periods.iter().map(period).collect();

@@ -3,8 +3,8 @@
 use plotters::style::RGBColor;
 use resvg::tiny_skia::{Pixmap, Transform};
 use resvg::usvg::{Group, Node, Options, Tree};
-use sim_core::results::Verdict;
-use sim_core::results::{self, Column, Results, Series, Table};
+use sim_core::logs::{Health, HealthPeriod, MemberRole, MemberStatus, NodeState, PodCounts, PodHolder, PodSample};
+use sim_core::results::{self, Column, Results, Series, Verdict};
 use sim_core::study::StudyResults;
 
 use super::*;
@@ -43,31 +43,41 @@ fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
 
 /// Adds faults to `results` that overlap, are instantaneous, or last beyond the end of the run.
 fn faulty(mut results: Results) -> Results {
-    results.tables = vec![run_fixtures::faults(&[
+    results.logs.faults = run_fixtures::faults(&[
         ("stock: a third of the workers die", "600", "900"),
         ("Crash 1 of stock", "700", "700"),
         ("Crash 1 of stock", "720", "720"),
         ("network partition between Europe and everybody else", "1700", ""),
         ("long past the end", "5000", ""),
-    ])];
-    let periods = ["run,,up,0,600,", "run,,down,600,900,100 % of requests went badly", "run,,degraded,900,1800,slow"];
-    let others = ["service,a-service-with-quite-a-long-name,up,0,1800,", "pool,nodes,down,700,701,0 of 3 nodes ready"];
-    let row = |text: &str| text.split(',').map(str::to_owned).collect();
-    let rows = periods.into_iter().chain(others).map(row).collect();
-    results.tables.push(Table::new("health", "kind,subject,state,from_s,to_s,evidence", rows));
-    let roles = [
-        "0,etcd member 0,leader,1",
-        "0,etcd member 1,follower,1",
-        "600,etcd member 0,down,1",
-        "601,etcd member 1,leader,2",
-    ];
-    results.tables.push(Table::new("members", "t_s,member,role,term", roles.map(row).into()));
-    let pods = [
-        "0,node,a-node-with-quite-a-long-name,europe,up,500,0,0,0,0",
-        "700,node,a-node-with-quite-a-long-name,europe,down,0,0,0,0,500",
-    ];
-    let header = "t_s,kind,subject,zone,node_state,ready,updated,unready,terminating,down";
-    results.tables.push(Table::new("pod_states", header, pods.map(row).into()));
+    ]);
+    for (kind, subject, state, from_s, to_s, evidence) in [
+        ("run", "", Health::Up, 0.0, 600.0, ""),
+        ("run", "", Health::Down, 600.0, 900.0, "100 % of requests went badly"),
+        ("run", "", Health::Degraded, 900.0, 1800.0, "slow"),
+        ("service", "a-service-with-quite-a-long-name", Health::Up, 0.0, 1800.0, ""),
+        ("pool", "nodes", Health::Down, 700.0, 701.0, "0 of 3 nodes ready"),
+    ] {
+        let (subject, evidence) = (subject.to_owned(), evidence.to_owned());
+        results.logs.health.push(HealthPeriod { kind, subject, state, from_s, to_s, evidence });
+    }
+    for (t_s, member, role, term) in [
+        (0.0, 0, MemberRole::Leader, 1),
+        (0.0, 1, MemberRole::Follower, 1),
+        (600.0, 0, MemberRole::Down, 1),
+        (601.0, 1, MemberRole::Leader, 2),
+    ] {
+        results.logs.members.push(MemberStatus { t_s, member: format!("etcd member {member}"), role, term, commit: 0 });
+    }
+    for (t_s, state, ready, down) in [(0.0, NodeState::Up, 500, 0), (700.0, NodeState::Down, 0, 500)] {
+        results.logs.pod_states.push(PodSample {
+            t_s,
+            holder: PodHolder::Node,
+            name: "a-node-with-quite-a-long-name".to_owned(),
+            zone: "europe".to_owned(),
+            node_state: Some(state),
+            pods: PodCounts { ready, down, ..PodCounts::default() },
+        });
+    }
     results
 }
 
@@ -302,7 +312,7 @@ fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
 fn fault_marker_lines_do_not_cross_panel_titles() {
     let mut results = run_fixtures::cluster();
     // Inject faults early in the run, so that their marker lines fall on the left, where the panel titles are.
-    results.tables = vec![run_fixtures::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
+    results.logs.faults = run_fixtures::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")]);
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "cluster").expect("a chart of panels");
     let mut found = Vec::new();
@@ -447,7 +457,7 @@ fn hundreds_of_injections_are_drawn_as_ticks_in_a_small_svg() {
     let at: Vec<String> =
         (0..600).map(|injection| (60 + 2 * injection).to_string()).chain(["1790".to_owned()]).collect();
     let entries: Vec<(&str, &str, &str)> = at.iter().map(|at| ("monkey", at.as_str(), at.as_str())).collect();
-    results.tables = vec![run_fixtures::faults(&entries)];
+    results.logs.faults = run_fixtures::faults(&entries);
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "overview").expect("an overview");
     assert!(plot.alt.contains("ticks: monkey × 601"), "{}", plot.alt);

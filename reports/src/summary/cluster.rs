@@ -1,5 +1,7 @@
 //! Describes the cluster: scaling, operator actions, control plane and provider delays, self-healing and cost.
 
+use sim_core::cause_kind::CauseKind;
+use sim_core::logs::{Action, ControllerDecision, GitOpsRevert, Stall, Unplaced};
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
@@ -19,14 +21,15 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster_lookup::changes(fleet.desired)).collect();
     let mut sentences: Vec<String> = resized.iter().take(LISTED_MAX).map(|fleet| size(fleet, results)).collect();
     sentences.extend(rest(resized.len(), LISTED_MAX, "service", "scaled"));
-    sentences.extend(decisions(results, &["autoscaler flapping"]));
+    sentences.extend(decisions(results, &[CauseKind::AutoscalerFlapping]));
     sentences.extend(operator_actions(results));
     sentences.extend(gitops(results));
     sentences.extend(control_plane(results));
     sentences.extend(sold_out(results));
     sentences.extend(slow_provider(results));
     sentences.extend(leaderless(results));
-    sentences.extend(decisions(results, &["higher term", "needless election", "failed elections"]));
+    sentences
+        .extend(decisions(results, &[CauseKind::HigherTerm, CauseKind::NeedlessElection, CauseKind::FailedElections]));
     sentences.extend(unschedulable(results));
     sentences.extend(stalled_pods(results));
     sentences.extend(healing(&cluster_lookup::healing_outcomes(results), results.replications));
@@ -35,13 +38,13 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
 }
 
 /// Describes the first recorded decision of each of these `kinds`, unless it is the root cause of the worst incident.
-pub(super) fn decisions(results: &Results, kinds: &[&str]) -> Vec<String> {
+pub(super) fn decisions(results: &Results, kinds: &[CauseKind]) -> Vec<String> {
     let root = results.troubles.first().and_then(|incident| incident.why.chain.last());
-    let rows = results.entries("decisions", ["kind", "decision", "settings"]);
+    let rows = &results.logs.decisions;
 
     let mut sentences = Vec::new();
     for kind in kinds.iter().filter(|kind| root.is_none_or(|root| root.kind != **kind)) {
-        if let Some([_, decision, settings]) = rows.iter().find(|[other, ..]| other == kind) {
+        if let Some(ControllerDecision { decision, settings, .. }) = rows.iter().find(|own| own.kind == *kind) {
             let colon = if settings.is_empty() { "" } else { ": " };
             sentences.push(format!("{}{}{colon}{settings}.", format::capitalised(decision), in_described(results)));
         }
@@ -75,26 +78,24 @@ fn size(fleet: &Fleet<'_>, results: &Results) -> String {
 /// Lists what operators did and when: "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from
 /// 0:12:00 to 0:20:00."
 fn operator_actions(results: &Results) -> Option<String> {
-    let clock = |text: &str| text.parse().ok().map(format::clock);
-    let describe = |[action, done, ended]: [&str; 3]| {
-        let from = clock(done)?;
-        Some(match clock(ended) {
-            _ if done == ended => format!("{action} at {from}"),
-            Some(to) => format!("{action} from {from} to {to}"),
+    let describe = |Action { action, done_s, ended_s }: &Action| {
+        let from = format::clock(*done_s);
+        match ended_s {
+            Some(ended_s) if ended_s == done_s => format!("{action} at {from}"),
+            Some(ended_s) => format!("{action} from {from} to {}", format::clock(*ended_s)),
             None => format!("{action} from {from}"),
-        })
+        }
     };
-    let actions = results.entries("actions", ["action", "done_s", "ended_s"]);
-    let actions: Vec<String> = actions.into_iter().filter_map(describe).collect();
+    let actions = Vec::from_iter(results.logs.actions.iter().map(describe));
     (!actions.is_empty()).then(|| format!("Operator actions: {}.", clauses(&actions)))
 }
 
 /// Describes any GitOps reverts: "GitOps reverted 3 changes, first at 0:06:00 in shop: it scaled from 12 back to 4."
 fn gitops(results: &Results) -> Option<String> {
-    let reverts = results.entries("gitops", ["t_s", "service", "details"]);
-    let [time, service, details] = reverts.first()?;
+    let reverts = &results.logs.gitops;
+    let GitOpsRevert { t_s, service, details, .. } = reverts.first()?;
     let count = format::plural(reverts.len() as f64, "change");
-    let time = format::clock(time.parse().ok()?);
+    let time = format::clock(*t_s);
     let first = if reverts.len() > 1 { ", first" } else { "" };
     Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_described(results)))
 }
@@ -152,29 +153,23 @@ fn leaderless(results: &Results) -> Vec<String> {
 /// Describes the pods that never found a node: "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are
 /// available: 3 node(s) had untolerated taint."
 fn unschedulable(results: &Results) -> Vec<String> {
-    let rows = cluster_lookup::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
-    let sentence = |row: &Vec<String>| {
-        let [deployment, pods, why] = row.as_slice() else { return None };
-        let number: f64 = pods.parse().ok()?;
-        let pods = format::plural(number, "pod");
-        let verb = if number == 1.0 { "is" } else { "are" };
-        Some(format!("{pods} of {deployment} {verb} unschedulable at the end of the run: {why}"))
+    let rows = &results.logs.unplaced;
+    let sentence = |Unplaced { deployment, pods, why }: &Unplaced| {
+        let verb = if *pods == 1 { "is" } else { "are" };
+        let pods = format::plural(f64::from(*pods), "pod");
+        format!("{pods} of {deployment} {verb} unschedulable at the end of the run: {why}")
     };
     let more = rest(rows.len(), LISTED_MAX, "deployment", "left with unschedulable pods");
-    rows.iter().take(LISTED_MAX).filter_map(sentence).chain(more).collect()
+    rows.iter().take(LISTED_MAX).map(sentence).chain(more).collect()
 }
 
 /// Describes the pods that are still stuck when the run ends: "From 0:02:00 to the end of the run, pod db-1 is not
 /// replaced while its node is unreachable."
 fn stalled_pods(results: &Results) -> Vec<String> {
-    let rows = cluster_lookup::log(results, "holdups").map_or(&[][..], |table| &table.rows);
-    let sentence = |row: &Vec<String>| {
-        let [from, until, _, reason, details] = row.as_slice() else { return None };
-        let from = format::clock(from.parse().ok()?);
-        let is_stuck = until.is_empty() && reason != "volume_attachment";
-        is_stuck.then(|| format!("From {from} to the end of the run, {details}."))
-    };
-    let all: Vec<String> = rows.iter().filter_map(sentence).collect();
+    let is_stuck = |stall: &&Stall| stall.until_s.is_none() && stall.reason != CauseKind::VolumeAttachment;
+    let sentence =
+        |stall: &Stall| format!("From {} to the end of the run, {}.", format::clock(stall.from_s), stall.details);
+    let all = Vec::from_iter(results.logs.stalls.iter().filter(is_stuck).map(sentence));
     let more = rest(all.len(), LISTED_MAX, "pod", "held up");
     all.into_iter().take(LISTED_MAX).chain(more).collect()
 }

@@ -1,5 +1,6 @@
 //! Describes incidents: their period, impact, trigger, root cause and alerts.
 
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::results::{Alarm, DegradedPeriod, Notice, Results};
 
@@ -83,7 +84,7 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
 fn replications(results: &Results) -> Option<String> {
     let affected = results.troubled;
     let all = results.sample().replications;
-    let described = results.triggers().first().map_or(results.sample().described, |trigger| trigger.replication);
+    let described = results.triggers.first().map_or(results.sample().described, |trigger| trigger.replication);
     (all > 1).then(|| format!("{affected} of {all} had an incident; replication {} is described", described + 1))
 }
 
@@ -127,10 +128,10 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
     let count = |noun| format::plural(size, noun);
     let was = if incident.size() == 1 { "was" } else { "were" };
     let share = percent(incident.share());
-    let root = incident.why.chain.last().map(|cause| cause.kind.as_str());
+    let root = incident.why.chain.last().map(|cause| cause.kind);
     match incident.harm() {
         Harm::Requests => impact_on_requests(results, incident),
-        Harm::Backlog if incident.why.chain.first().is_some_and(|cause| cause.kind == "replication lag") => {
+        Harm::Backlog if incident.why.chain.first().is_some_and(|cause| cause.kind == CauseKind::ReplicationLag) => {
             format!("the followers of {subject} fell behind by {}", count("write"))
         }
         Harm::Backlog => format!("the backlog of {subject} grew to {}", count("message")),
@@ -154,11 +155,12 @@ fn impact(results: &Results, incident: &DegradedPeriod) -> String {
         Harm::DegradedResponses => {
             format!("{} of workload {subject} ({share}) {was} served with a fallback or stale data", count("request"))
         }
-        Harm::BlockedDrain if root == Some("control plane") => "a drain could not proceed".to_owned(),
-        Harm::BlockedRollout if root == Some("gitops loop") => format!("the rollback of {subject} did not last"),
+        Harm::BlockedDrain if root == Some(CauseKind::ControlPlane) => "a drain could not proceed".to_owned(),
+        Harm::BlockedRollout if root == Some(CauseKind::GitOpsLoop) => {
+            format!("the rollback of {subject} did not last")
+        }
         Harm::BlockedDrain => format!("the drain of {} was blocked by pods of {subject}", count("node")),
         Harm::BlockedRollout => format!("the rollout of {subject} was blocked: it neither finished nor rolled back"),
-        harm => format!("{} at {subject}: {} {}", harm.label(), format::count(size), harm.unit()),
     }
 }
 

@@ -13,7 +13,7 @@ const SILENT: &str = "Alerts that did not fire";
 
 /// Returns one sentence per alert outcome (such as fired or silent), and one per observability gap (such as lost logs).
 pub(crate) fn sentences(results: &Results) -> Vec<String> {
-    let rules = results.alert_rules();
+    let rules = &results.logs.alert_rules;
     let gaps =
         [false_alerts(results), traced(results), broken_traces(results), lost_logs(results), flaws(results, &rules)];
     outcomes(results, &rules).into_iter().chain(gaps.into_iter().flatten()).collect()
@@ -42,7 +42,7 @@ pub(crate) fn tally(rules: &[AlertRule]) -> String {
 /// Returns the alert status of an incident that no alert detected: "no alert fired; 3 of 5 rules could not be
 /// evaluated".
 pub(super) fn undetected(results: &Results) -> String {
-    let rules = results.alert_rules();
+    let rules = &results.logs.alert_rules;
     let count = |outcome| rules.iter().filter(|rule| rule.outcome == outcome).count();
     let holds_anyway = |rule: &AlertRule| rule.outcome == AlertOutcome::FiredWithoutFault || rule.fired_s == Some(0.0);
     let text = if rules.iter().any(holds_anyway) { "no alert detected it" } else { "no alert fired" };
@@ -133,11 +133,11 @@ fn lost_logs(results: &Results) -> Option<String> {
 /// Returns a sentence that lists the parts of the monitoring configuration that did not work as written. Alerts that
 /// could not be evaluated are left out.
 fn flaws(results: &Results, rules: &[AlertRule]) -> Option<String> {
-    let mut flaws = results.entries("monitoring", ["of", "flaw"]);
-    flaws.retain(|[subject, _]| {
-        !rules.iter().any(|rule| rule.outcome == AlertOutcome::NotEvaluable && rule.alert == *subject)
+    let mut flaws = Vec::from_iter(&results.logs.monitoring_flaws);
+    flaws.retain(|flaw| {
+        !rules.iter().any(|rule| rule.outcome == AlertOutcome::NotEvaluable && rule.alert == flaw.subject)
     });
-    let flaws: Vec<String> = flaws.iter().map(|[subject, flaw]| format!("{subject}: {flaw}")).collect();
+    let flaws: Vec<String> = flaws.iter().map(|own| format!("{}: {}", own.subject, own.flaw)).collect();
     let file = if flaws.len() > LISTED_MAX { " in monitoring.csv" } else { "" };
     (!flaws.is_empty()).then(|| format!("Monitoring not evaluated as written: {}{file}.", clauses(&flaws)))
 }

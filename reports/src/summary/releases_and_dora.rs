@@ -4,6 +4,7 @@
 //! does not rise steadily from level to level: it is 20% for high performers and 10% for medium ones. A measured rate
 //! therefore gets the level with the nearest published rate.
 
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric;
 use sim_core::results::{DegradedPeriod, Results};
 
@@ -27,7 +28,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let pipelines = pipelines.map(|pushes| pipeline(results, &pushes.metric.subject, pushes.value));
     let releases = release_lookup::releases(results);
     let more = rest(releases.len(), RELEASES_MAX, "release", "attempted");
-    let starved = super::cluster::decisions(results, &["canary without traffic"]);
+    let starved = super::cluster::decisions(results, &[CauseKind::CanaryWithoutTraffic]);
     pipelines.chain(releases.iter().take(RELEASES_MAX).map(outcome)).chain(more).chain(starved).collect()
 }
 

@@ -3,7 +3,7 @@
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::{Results, Verdict};
-use sim_core::root_cause::{CHECK_CAUSES, Cause, Evidence, Metastable, Why};
+use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
 
 use super::LISTED_MAX;
 use super::incident::Fact;
@@ -67,8 +67,7 @@ pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Explained> {
 
 /// The name and the causes of each failed check that no incident explains.
 pub(crate) fn of_checks(results: &Results) -> Vec<(&str, Vec<Explained>)> {
-    let rows = results.entries(CHECK_CAUSES, ["check", "why"]).into_iter();
-    rows.filter_map(|[check, why]| Some((check, causes(&serde_json::from_str(why).ok()?, None)))).collect()
+    results.check_causes.iter().map(|own| (own.check.as_str(), causes(&own.why, None))).collect()
 }
 
 fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
@@ -79,14 +78,13 @@ fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
     }
 }
 
-/// Summarises the `causes` table: "cause of the failed or slow requests: error at stock (97%)".
+/// Summarises the first causes: "cause of the failed or slow requests: error at stock (97%)".
 pub(super) fn first_causes(results: &Results) -> Option<String> {
     let mut causes: Vec<(String, f64)> = Vec::new();
     let ignores_slow = fails_only_availability(results);
-    for [cause, at, failed, late] in results.entries("causes", ["cause", "at", "failed", "late"]) {
-        let late = if ignores_slow { "0" } else { late };
-        let name = format!("{} at {at}", format::cause(cause));
-        let count: f64 = [failed, late].iter().filter_map(|count| count.parse::<f64>().ok()).sum();
+    for first in &results.logs.causes {
+        let name = format!("{} at {}", format::cause(first.cause), first.at);
+        let count = if ignores_slow { first.failed } else { first.failed + first.late } as f64;
         match causes.iter_mut().find(|(known, _)| *known == name) {
             Some((_, sum)) => *sum += count,
             None => causes.push((name, count)),

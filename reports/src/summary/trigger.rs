@@ -24,7 +24,7 @@ pub fn describe_trigger(results: &Results, index: usize) -> Option<String> {
 
 /// Returns the labelled summary lines that describe what triggered the incident with this index.
 pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
-    let Some(found) = results.triggers().into_iter().find(|found| found.incident == index) else {
+    let Some(found) = results.triggers.iter().find(|found| found.incident == index) else {
         return Vec::from_iter(results.troubles[index].trigger.clone().map(|trigger| (PRECEDED_BY, trigger)));
     };
     let list = |label, role, describe: &dyn Fn(&Event) -> String, rest: &str| {

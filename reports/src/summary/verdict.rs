@@ -81,31 +81,10 @@ mod tests {
         results.checks.remove(1);
         assert_eq!(text(&results), "PASSED (2 of 2 checks passed), with 1 incident");
         let mut failed = results.clone();
-        failed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Fail, String::new(), String::new())]);
+        failed.conditions = vec![Condition::new(ConditionKind::Abort, "", Verdict::Fail, String::new(), String::new())];
         assert_eq!(text(&failed), "FAILED (aborted by the guard)");
         results.troubles.clear();
         assert_eq!(text(&results), "PASSED (2 of 2 checks passed)");
-    }
-
-    #[test]
-    fn a_stored_condition_that_cannot_be_read_makes_a_pass_inconclusive() {
-        let mut passed = run_fixtures::checked();
-        passed.checks.retain(|check| check.verdict == Verdict::Pass);
-        passed.set_conditions(&[Condition::new(ConditionKind::Abort, "", Verdict::Pass, String::new(), String::new())]);
-        assert_eq!(passed.verdict(), Verdict::Pass);
-
-        let damages: [fn(&mut sim_core::results::Table); 4] = [
-            |table| table.rows[0][0] = "newer_kind".to_owned(),
-            |table| table.rows[0][4] = "newer_verdict".to_owned(),
-            |table| table.rows[0].truncate(1),
-            |table| table.columns.truncate(1),
-        ];
-        for damage in damages {
-            let mut results = passed.clone();
-            damage(results.tables.last_mut().unwrap());
-            assert_eq!(results.verdict(), Verdict::Inconclusive);
-            assert_eq!(results.conditions()[0].message, "1 of 1 stored conditions cannot be read");
-        }
     }
 
     #[test]

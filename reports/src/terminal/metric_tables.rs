@@ -1,5 +1,6 @@
 //! The tables of workloads, regions and services, and the metrics of components and policies, root causes first.
 
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
@@ -67,7 +68,7 @@ pub(super) fn brief(results: &Results, kind: &str, most: usize, width: usize, pe
 
     // A mean utilisation would hide the replicas that are saturated.
     let causes = results.troubles.iter().flat_map(|incident| &incident.why.chain);
-    for cause in causes.filter(|cause| ["hot key", "uneven load"].contains(&cause.kind.as_str())) {
+    for cause in causes.filter(|cause| [CauseKind::HotKey, CauseKind::UnevenLoad].contains(&cause.kind)) {
         for row in rows.iter_mut().filter(|row| row.subject == cause.at) {
             row.loads = [None; 2];
         }

@@ -1,7 +1,7 @@
 //! The first sections of a run summary: the verdict, incidents, other findings, requests and latency.
 
 use sim_core::harm::Harm;
-use sim_core::results::Results;
+use sim_core::results::{MetricRange, Results};
 
 use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, paragraph, wrapped};
 use crate::format;
@@ -134,11 +134,11 @@ pub(super) fn requests(results: &Results, latency: Latency, width: usize, pen: P
     {
         lines.extend(pen.labelled((BOLD, "LATENCY"), &text, INDENT, width));
     }
-    let range = |(metric, low, high): (&str, f64, f64)| {
+    let range = |&MetricRange { metric, low, high }: &MetricRange| {
         let (name, unit) = metric.strip_prefix("latency.").map_or(("errors", "%"), |name| (name, "ms"));
         format!("{name} {} to {}", super::quantity(low, unit), super::quantity(high, unit))
     };
-    let ranges = Vec::from_iter(results.ranges().into_iter().map(range)).join(", ");
+    let ranges = Vec::from_iter(results.ranges.iter().map(range)).join(", ");
     if !ranges.is_empty() {
         let seeds = if results.replications == 1 { ", for this seed" } else { " and the replications" };
         lines.extend(pen.labelled((BOLD, "RANGE"), &format!("across the unknowns{seeds}: {ranges}"), INDENT, width));

@@ -23,7 +23,7 @@ pub(super) fn data(recommendation: &Recommendation) -> Value {
         })));
         object
     };
-    let triggers = baseline.triggers();
+    let triggers = &baseline.triggers;
     let incidents = baseline.troubles.iter().enumerate().map(|(index, incident)| {
         json!({
             "harm": incident.harm().id(),

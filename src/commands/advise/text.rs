@@ -271,7 +271,6 @@ pub(super) fn explain(reason: &Reason) -> String {
         Reason::StallsRelease(release) => format!("{release} is neither promoted nor rolled back"),
         Reason::PromotesHarmfulRelease(release) => format!("it still promotes {release}, which is harmful"),
         Reason::UntestedRelease(release) => format!("it could not be tested with a healthy version of {release}"),
-        other => other.id().replace('_', " "),
     }
 }
 

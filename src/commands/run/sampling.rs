@@ -61,7 +61,7 @@ pub(super) fn simulate(
     if let Some(number) = args.replication {
         report.run.results.seed = seed;
         report.explanation.seed = seed;
-        report.explanation.set_sample(Sample { replications: 1, described: number.get() - 1, is_final: true });
+        report.explanation.sample = Some(Sample { replications: 1, described: number.get() - 1, is_final: true });
     }
     Ok(report)
 }

@@ -58,7 +58,7 @@ pub(super) fn first_few(names: &[String]) -> String {
 
 /// Moves the incident at `index` to the front, so that the analysis starts with it even if another incident is larger.
 fn move_to_front(results: &mut Results, index: usize) {
-    let mut triggers = results.triggers();
+    let mut triggers = results.triggers.clone();
     for trigger in triggers.iter_mut().filter(|trigger| trigger.incident <= index) {
         trigger.incident = (trigger.incident + 1) % (index + 1);
     }

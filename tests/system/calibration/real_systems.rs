@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use serde_json::Value;
 
 use crate::support::fixtures::calibration::CalibratedRun;

@@ -97,7 +97,6 @@ fn cases(harm: Harm) -> Vec<Case> {
             event: Event::Release(r#"crash_after: "1s", startup: "5s""#),
             ..PLAIN
         },
-        other => panic!("add a case for {other:?}"),
     }]
 }
 

@@ -28,7 +28,6 @@ const OVERPROVISIONING: u32 = 140;
 /// and order of regions are not modelled. All callers share one view of ejections and of calls in flight. The capacity
 /// warning of `gameday check` assumes that load spreads over all zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Locality {
     /// Calls use the ready replicas in the caller's zone, whatever their load, or all replicas if that zone has none.
     /// Workloads have no zone and use all replicas. Upstream: Kubernetes 1.35 `trafficDistribution: PreferSameZone`, or

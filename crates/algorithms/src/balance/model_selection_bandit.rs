@@ -29,7 +29,6 @@ const WINDOW_MAX: u32 = 1_000_000;
 /// Limitations: it selects among models that are already deployed. Training and hyperparameter search are not modelled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BestModel {
     /// The bandit algorithm. Default: `Thompson()`.
     pub bandit: Bandit,

@@ -23,7 +23,6 @@ const STEPS: u32 = 100;
 /// and `PowerOfChoices(sampling: Ring)` do not support slow start.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SlowStart {
     /// Time from joining the load balancer until a replica has its full weight. Default: 1min. Upstream: Envoy
     /// `slow_start_window`, Istio `warmup.duration`.

@@ -19,7 +19,6 @@ const ROUND_TRIPS_MAX: u32 = 10;
 
 /// The source of the calls that a [`ClientConnections`] applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Caller {
     /// Each replica of this service is a client.
     Service(ServiceId),
@@ -34,7 +33,6 @@ pub enum Caller {
 /// notice that even behind a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ServerConnections {
     /// Time without requests after which the server closes a connection. An HTTP/1.1 request is reset if it is sent
     /// before the client has learnt of the close. That race lasts one mean round trip. In a real system, delays such as
@@ -86,7 +84,6 @@ impl ServerConnections {
 /// Eyeballs, a real client waits 250ms. Each attempt to reconnect is started by a call, so a client with rare calls can
 /// recover earlier than a real one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum HttpProtocol {
     /// HTTP/1.1 with keep-alive: one request at a time per connection. A client that gives up closes the connection.
     #[default]
@@ -106,7 +103,6 @@ pub enum HttpProtocol {
 /// which a real L4 balancer does not. They still affect only new connections. L4 cannot be combined with
 /// `proxy.maxconn`, `proxy.hold`, or a database with several shards or read replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum BalancingLayer {
     /// Once per connection, as with kube-proxy, HAProxy in TCP mode or gRPC's `pick_first`.
     #[default]
@@ -122,7 +118,6 @@ pub enum BalancingLayer {
 /// its addresses, which Java does not. The address of a deleted pod is never reused, and always times out. With L7 and
 /// `Watch`, every call needs a DNS lookup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum NameResolution {
     /// The client does not resolve replica addresses. The service's `balancer` selects among the current endpoints, as
     /// with a ClusterIP Service or a service mesh.
@@ -140,7 +135,6 @@ pub enum NameResolution {
 
 /// Which idle HTTP/1.1 connection a client reuses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ReuseOrder {
     /// The most recently used connection, as in nginx, Go and Node.js.
     #[default]
@@ -155,7 +149,6 @@ pub enum ReuseOrder {
 /// policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct KeepalivePing {
     /// Time without a response after which the client sends a ping. Default: 10s. Upstream: gRPC `KEEPALIVE_TIME`.
     pub interval: SimDuration,
@@ -177,7 +170,6 @@ impl Default for KeepalivePing {
 /// client resends a reset HTTP/1.1 request by itself, as nginx and Go do for idempotent methods: add a `Retry` policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ClientConnections {
     /// Protocol: Http1, Http2 or Grpc. Default: Http1.
     pub protocol: HttpProtocol,

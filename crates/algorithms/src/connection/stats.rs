@@ -5,7 +5,6 @@ use sim_core::SimDuration;
 /// Statistics of the connections to a service over an interval: gauges read at its end, and counts of the events during
 /// it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ConnectionStats {
     /// Gauge: the open connections that the replicas hold.
     pub open: u64,

@@ -27,7 +27,6 @@ const BACKOFF_MAX: SimDuration = SimDuration::from_secs(300);
 /// modelled. Each service is an application of its own, with its own backoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct GitOps {
     /// When manual changes are reverted. Default: `Watch`.
     pub self_heal: SelfHeal,
@@ -45,7 +44,6 @@ pub struct GitOps {
 /// after a commit, and then reverts a change later than here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum SelfHeal {
     /// At once, and with a backoff from 2s to 5min if changes repeat. Upstream: Argo CD `selfHeal: true`.
     Watch,
@@ -61,7 +59,6 @@ pub enum SelfHeal {
 /// poll.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum ChangeRoute {
     /// Directly in the cluster, as with kubectl. The controller reverts the change.
     #[default]
@@ -129,7 +126,6 @@ impl Backoff {
 
 /// A change that a GitOps controller reverted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reverted {
     /// When the controller decided to revert the change.
     pub at: Time,
@@ -149,7 +145,6 @@ impl Reverted {
 
 /// A difference between the cluster and Git.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Drift {
     /// The replica counts differ. The first is the count in the cluster, and the second is the count in Git.
     Replicas(u32, u32),

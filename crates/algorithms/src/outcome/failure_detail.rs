@@ -14,7 +14,6 @@ use crate::support::validation::refuse;
 
 /// How a failed attempt appears to its caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ErrorDetail {
     /// The connection was refused, or its handshake failed. The request was not sent.
     ConnectFailure,
@@ -57,7 +56,6 @@ impl ErrorDetail {
 /// to every request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum ErrorClass {
     /// The connection was refused or timed out, so the request was not sent. Upstream: Envoy `connect-failure`.
     ConnectFailure,
@@ -116,7 +114,6 @@ pub fn validate_status(status: u16) -> Result<(), SettingsError> {
 /// status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ErrorStatuses {
     /// Status of the service's own errors, unless a `Fail` step or a fault's `status` gives another. Default: 500.
     pub error: u16,
@@ -129,7 +126,6 @@ pub struct ErrorStatuses {
 /// The status with which a service responds when a downstream call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum DependencyStatus {
     /// This status, whatever the failure was. An application that does not handle the error returns 500.
     Always(u16),

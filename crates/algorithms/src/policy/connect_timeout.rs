@@ -19,7 +19,6 @@ const SHORT: SimDuration = SimDuration::from_secs(2);
 /// directly before it does not end a call that is still connecting, as with nginx's `proxy_read_timeout`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ConnectTimeout {
     /// Time limit for opening a connection. Upstream: nginx `proxy_connect_timeout`.
     pub after: SimDuration,

@@ -56,7 +56,6 @@ pub trait Program: Send + Sync + RefUnwindSafe {
 
 /// The state that a canary check's script keeps from one evaluation to the next.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SavedState(pub Option<Arc<dyn State>>);
 
 /// A script's saved state. It is plain data, and only the interpreter knows its concrete type.
@@ -64,7 +63,6 @@ pub trait State: Any + fmt::Debug + Send + Sync + RefUnwindSafe {}
 
 /// What a script decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Role {
     /// The number of replicas.
     Autoscaler,
@@ -82,7 +80,6 @@ pub enum Role {
 
 /// What the settings of all scripted strategies have in common.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Script<'a> {
     /// The decision that the script makes.
     pub role: Role,

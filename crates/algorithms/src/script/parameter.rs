@@ -9,7 +9,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A number, a boolean or a string.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Parameter {
     /// `true` or `false`.
     Bool(bool),

@@ -35,7 +35,6 @@ const PARTS: usize = 10;
 /// What one replication contributes to an [assessment](super::assess).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Evidence {
     /// Why the replication did not reach its end, if it did not.
     pub incomplete: Option<String>,
@@ -82,7 +81,6 @@ pub struct Evidence {
 
 /// An incident of one replication.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct IncidentRecord {
     /// The kind of harm.
     pub harm: Harm,

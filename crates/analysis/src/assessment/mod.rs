@@ -81,7 +81,6 @@ pub struct Assessment {
 
 /// Identifies a check within one scenario.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum CheckId {
     /// The entry of `expect` with this index.
     Expect(usize),
@@ -91,7 +90,6 @@ pub enum CheckId {
 
 /// The result of a check, with what a search needs to move towards a pass.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct AssessedCheck {
     /// The check that this is the result of.
     #[serde(skip)]

@@ -14,7 +14,7 @@ use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::metric::{ERROR_RATE, LATENCY_P50, LATENCY_P99, OK_SHARE};
-use sim_core::results::Verdict;
+use sim_core::results::{MetricRange, Verdict};
 
 use super::range_search::{Influence, influence};
 use super::{AssessedCheck, Assessment, Evidence, assess_estimates};
@@ -252,13 +252,17 @@ pub(super) fn widen(assessment: &mut Assessment, replications: &[&Evidence]) {
 }
 
 /// The lowest and the highest value of each headline metric in any run, if the scenario has unknowns.
-pub(crate) fn metric_ranges(replications: &[&Evidence]) -> Vec<(&'static str, f64, f64)> {
+pub(crate) fn metric_ranges(replications: &[&Evidence]) -> Vec<MetricRange> {
     let ends = replications.iter().filter_map(|own| own.ranges.as_deref()).flat_map(|ranges| &ranges.ends);
     let ends = Vec::from_iter(ends.map(|(_, evidence)| evidence));
     let range = |(index, name): (usize, &'static str)| {
         let values = ends.iter().chain(replications).filter_map(|own| own.headline[index]);
         let (low, high) = (values.clone().reduce(f64::min)?, values.reduce(f64::max)?);
-        Some(if name == OK_SHARE { (ERROR_RATE, 100.0 - high, 100.0 - low) } else { (name, low, high) })
+        Some(if name == OK_SHARE {
+            MetricRange { metric: ERROR_RATE, low: 100.0 - high, high: 100.0 - low }
+        } else {
+            MetricRange { metric: name, low, high }
+        })
     };
     // An end that had to stop has no values, so the range would be too narrow.
     let is_known = !ends.is_empty() && ends.iter().all(|own| own.incomplete.is_none());

@@ -16,9 +16,10 @@ use gameday_engine::alerting::Alerting;
 use gameday_engine::monitor::Budget;
 use gameday_spec::schema::Monitoring;
 use monitoring::rules::{Alert, Evaluability};
+use sim_core::logs::{AlertEpisode, Logs, MonitoringFlaw, Page};
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
-use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
+use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series};
 use sim_core::{Time, metric};
 
 pub(crate) use self::check_reliability::AlertSample;
@@ -140,38 +141,39 @@ fn notice(detections: &Detections<'_>, incident: &DegradedPeriod) -> Notice {
     })
 }
 
-/// Builds the alerting tables: alerts and notifications in order, each rule's outcome, and the problems with the rules.
-pub(super) fn tables(alerts: &Alerting, incidents: &[DegradedPeriod]) -> Vec<Table> {
-    let seconds = |time: Option<Time>| time.map_or_else(String::new, |time| time.as_secs_f64().to_string());
-    let labels = |labels: &BTreeMap<String, String>| {
-        let others = labels.iter().filter(|(name, _)| *name != "alertname");
-        others.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
-    };
-    let row = |alert: &Alert| {
-        let times = [Some(alert.pending_since), alert.firing_since, alert.ended].map(seconds);
-        let name = alert.labels["alertname"].clone();
+/// Adds the alerts and notifications in order, each rule's outcome, and the problems with the rules.
+pub(super) fn add_logs(logs: &mut Logs, alerts: &Alerting, incidents: &[DegradedPeriod]) {
+    for alert in &alerts.seen.all {
+        let mut labels = alert.labels.clone();
         let summary = alert.annotations.get("summary").or_else(|| alert.annotations.get("description"));
-        let words = [name, labels(&alert.labels), alert.value.to_string(), summary.cloned().unwrap_or_default()];
-        times.into_iter().chain(words).chain([alerts.fires_without_fault(alert, incidents).to_string()]).collect()
-    };
-    let names = |list: &[monitoring::alertmanager::Labels]| {
-        list.iter().map(|labels| labels["alertname"].clone()).collect::<Vec<_>>().join(" ")
-    };
-    let pages = alerts.seen.notifications.iter().map(|sent| {
-        let at = sent.at.as_secs_f64().to_string();
-        vec![at, sent.receiver.clone(), sent.channel.clone(), names(&sent.firing), names(&sent.resolved)]
-    });
-    let flaws: Vec<_> =
-        alerts.seen.warnings.iter().map(|(subject, flaw)| vec![subject.clone(), flaw.clone()]).collect();
-    let mut tables = vec![
-        Table::new(
-            "alerts",
-            "pending_s,firing_s,ended_s,alert,labels,value,summary,without_fault",
-            alerts.seen.all.iter().map(row).collect(),
-        ),
-        Table::new("pages", "t_s,receiver,channel,firing,resolved", pages.collect()),
-        outcomes::table(alerts, incidents),
-    ];
-    tables.extend((!flaws.is_empty()).then(|| Table::new("monitoring", "of,flaw", flaws)));
-    tables
+        logs.alerts.push(AlertEpisode {
+            alert: labels.remove("alertname").expect("every alert has a name"),
+            labels,
+            pending_s: alert.pending_since.as_secs_f64(),
+            firing_s: alert.firing_since.map(Time::as_secs_f64),
+            ended_s: alert.ended.map(Time::as_secs_f64),
+            value: alert.value,
+            summary: summary.cloned().unwrap_or_default(),
+            without_fault: alerts.fires_without_fault(alert, incidents),
+        });
+    }
+
+    let names =
+        |list: &[monitoring::alertmanager::Labels]| list.iter().map(|labels| labels["alertname"].clone()).collect();
+    for sent in &alerts.seen.notifications {
+        logs.pages.push(Page {
+            t_s: sent.at.as_secs_f64(),
+            receiver: sent.receiver.clone(),
+            channel: sent.channel.clone(),
+            firing: names(&sent.firing),
+            resolved: names(&sent.resolved),
+        });
+    }
+
+    for status in &alerts.seen.statuses {
+        logs.alert_rules.push(outcomes::rule(alerts, status, incidents));
+    }
+    for (subject, flaw) in &alerts.seen.warnings {
+        logs.monitoring_flaws.push(MonitoringFlaw { subject: subject.clone(), flaw: flaw.clone() });
+    }
 }

@@ -2,11 +2,12 @@
 
 use gameday_spec::layout::Layout;
 use models::requests::attribution::Mechanism;
+use sim_core::qualifications::Caveat;
 
 use super::Replication;
 
-/// One row of the table `caveats` for each such database.
-pub(crate) fn notes(layout: &Layout<'_>, replication: &Replication) -> Vec<Vec<String>> {
+/// A caveat for each such database.
+pub(crate) fn notes(layout: &Layout<'_>, replication: &Replication) -> Vec<Caveat> {
     let mut rows = Vec::new();
     for (name, component) in &layout.scenario.components {
         let is_assumed =
@@ -15,7 +16,7 @@ pub(crate) fn notes(layout: &Layout<'_>, replication: &Replication) -> Vec<Vec<S
         if is_assumed && replication.measure.cluster.mechanisms.contains_key(&mechanism) {
             let message =
                 format!("the former primary of {name} kept running, and was assumed to be fenced; see `fencing`");
-            rows.push(vec!["fencing".to_owned(), message, String::new()]);
+            rows.push(Caveat { path: "fencing".to_owned(), message, help: String::new() });
         }
     }
     rows

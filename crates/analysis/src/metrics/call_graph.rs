@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_engine::measure::Calls;
 use gameday_spec::layout::{Caller, Layout, Site};
 use gameday_spec::schema::{Scenario, Step, walk};
-use sim_core::results::Table;
+use sim_core::logs::{CallEdge, ComponentUse};
 
 use super::Replication;
 
-/// The calls per second and the error rate of each caller and callee pair. `None` if only workloads make calls, and
+/// The calls per second and the error rate of each caller and callee pair. Empty if only workloads make calls, and
 /// there is no component.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
+pub(super) fn edges(layout: &Layout<'_>, replication: &Replication) -> Vec<CallEdge> {
     let mut edges: BTreeMap<Site, Calls> = BTreeMap::new();
     for (site, calls) in layout.sites.iter().zip(&replication.measure.sites) {
         edges.entry(*site).or_default().merge(calls);
@@ -19,7 +19,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Ta
     if layout.scenario.components.is_empty()
         && !edges.keys().any(|site| matches!(site.caller, Caller::Service(_) | Caller::Component(_)))
     {
-        return None;
+        return Vec::new();
     }
     let seconds = replication.measure.measured(replication.end).as_secs_f64();
     let Scenario { services, workloads, components, .. } = layout.scenario;
@@ -30,18 +30,20 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Ta
             Caller::Component(id) => ("component", components.get_index(usize::from(id.0))?.0),
             Caller::Probes => return None,
         };
-        let number = |value: f64| if value.is_finite() { format!("{value:.4}") } else { String::new() };
-        let rate = number(calls.begun as f64 / seconds);
-        let failed = number(100.0 * calls.failed as f64 / calls.ended as f64);
-        let callee = services.get_index(usize::from(callee.0))?.0.clone();
-        Some(vec![kind.to_owned(), caller.clone(), callee, rate, failed])
+        let finite = |value: f64| value.is_finite().then_some(value);
+        Some(CallEdge {
+            caller_kind: kind,
+            caller: caller.clone(),
+            callee: services.get_index(usize::from(callee.0))?.0.clone(),
+            calls_per_s: finite(calls.begun as f64 / seconds),
+            failed_pct: finite(100.0 * calls.failed as f64 / calls.ended as f64),
+        })
     };
-    let header = "caller_kind,caller,callee,calls_per_s,failed_pct";
-    Some(Table::new("call_graph", header, edges.into_iter().filter_map(row).collect()))
+    edges.into_iter().filter_map(row).collect()
 }
 
-/// Each service and the components that it uses; `None` if no service uses any.
-pub(super) fn component_uses(scenario: &Scenario) -> Option<Table> {
+/// Each service and the components that it uses.
+pub(super) fn component_uses(scenario: &Scenario) -> Vec<ComponentUse> {
     let mut rows = Vec::new();
     for (name, service) in &scenario.services {
         let mut used = BTreeSet::new();
@@ -52,9 +54,11 @@ pub(super) fn component_uses(scenario: &Scenario) -> Option<Table> {
                 }
             });
         }
-        rows.extend(used.into_iter().map(|component| {
-            vec![name.clone(), component.to_owned(), scenario.components[component].name().to_owned()]
+        rows.extend(used.into_iter().map(|component| ComponentUse {
+            service: name.clone(),
+            component: component.to_owned(),
+            component_type: scenario.components[component].name(),
         }));
     }
-    (!rows.is_empty()).then(|| Table::new("component_uses", "service,component,type", rows))
+    rows
 }

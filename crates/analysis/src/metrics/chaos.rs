@@ -7,9 +7,10 @@ use gameday_engine::measure::cluster::RecoveryEnd;
 use gameday_spec::layout::{Caller, Layout};
 use models::requests::attribution::Mechanism;
 use models::self_healing::Affected;
+use sim_core::logs::{Action, Injection, JournalEntry, JournalEvent};
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::order::Order;
-use sim_core::results::{DegradedPeriod, Group, Series, Table};
+use sim_core::results::{DegradedPeriod, Group, Series};
 use sim_core::{SimDuration, Time, metric};
 
 use super::achieved_slowdown::achieved_slowdowns;
@@ -92,14 +93,6 @@ fn periods(injection: &InjectionRecord, end: Time) -> [(Time, Time); 3] {
     [(before, begun), (begun, until), (until, (until + AROUND).min(end))]
 }
 
-fn seconds(time: Time) -> String {
-    time.as_secs_f64().to_string()
-}
-
-fn since(time: Option<Time>, begun: Time) -> String {
-    time.map_or_else(String::new, |time| time.since(begun).as_secs_f64().to_string())
-}
-
 /// The names of an injection's first few pods or nodes, and the number of the others. If it hit none, the names of its
 /// Raft members.
 fn victims(layout: &Layout<'_>, cluster: &ClusterMeter, record: &InjectionRecord) -> String {
@@ -124,32 +117,30 @@ pub(super) fn affected(layout: &Layout<'_>, cluster: &ClusterMeter, affected: Af
     }
 }
 
-/// The table of injections: the period, targets, times to detect and recover, and impact on requests of each.
-pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
+/// The period, targets, times to detect and recover, and impact on requests of each injection.
+pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Vec<Injection> {
     let chaos = &replication.measure.chaos;
-    let share = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
-    let row = |record: &InjectionRecord| {
-        let [before, during, after] = good(chaos, record, replication.end).map(share);
+    let injection = |record: &InjectionRecord| {
+        let [good_before_pct, good_during_pct, good_after_pct] = good(chaos, record, replication.end);
         let [_, (from, to), _] = periods(record, replication.end);
         let (good_count, all) = chaos.counts(from, to);
-        vec![
-            layout.faults[usize::from(record.fault.0)].clone(),
-            record.injection.0.to_string(),
-            seconds(record.begun),
-            record.ended.map_or_else(String::new, seconds),
-            record.victims.to_string(),
-            victims(layout, &replication.measure.cluster, record),
-            since(record.detected, record.begun),
-            since(record.recovered, record.begun),
-            before,
-            during,
-            after,
-            (all - good_count).to_string(),
-        ]
+        let since_start = |time: Time| time.since(record.begun).as_secs_f64();
+        Injection {
+            fault: layout.faults[usize::from(record.fault.0)].clone(),
+            number: record.injection.0,
+            begun_s: record.begun.as_secs_f64(),
+            ended_s: record.ended.map(Time::as_secs_f64),
+            victims: record.victims,
+            hit: victims(layout, &replication.measure.cluster, record),
+            detect_s: record.detected.map(since_start),
+            recover_s: record.recovered.map(since_start),
+            good_before_pct,
+            good_during_pct,
+            good_after_pct,
+            bad_during: all - good_count,
+        }
     };
-    let header = "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct,\
-                  bad_during";
-    Table::new("faults", header, chaos.injections.iter().map(row).collect())
+    chaos.injections.iter().map(injection).collect()
 }
 
 /// The strength of each fault that a nemesis has changed, in each sampling interval in which the fault was active.
@@ -173,49 +164,66 @@ pub(super) fn strengths(layout: &Layout<'_>, measure: &Measure) -> Option<Series
     (!groups.is_empty()).then(|| Series::new("strength", "fault", &[("strength", "strength")], groups))
 }
 
-/// The table of operator actions, with the time at which each was reverted. A one-off action ends when it starts.
-pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Table {
-    let row = |action: &ActionRecord| {
-        let title = layout.faults[usize::from(action.action.0)].clone();
-        vec![title, seconds(action.done), action.ended.map_or_else(String::new, seconds)]
+/// The operator actions, with the time at which each was reverted.
+pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Vec<Action> {
+    let action = |record: &ActionRecord| Action {
+        action: layout.faults[usize::from(record.action.0)].clone(),
+        done_s: record.done.as_secs_f64(),
+        ended_s: record.ended.map(Time::as_secs_f64),
     };
-    Table::new("actions", "action,done_s,ended_s", replication.measure.chaos.actions.iter().map(row).collect())
+    replication.measure.chaos.actions.iter().map(action).collect()
 }
 
 /// The chronological log of faults, operator actions and the system's reactions.
-pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
+pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Vec<JournalEntry> {
     let chaos = &measure.chaos;
     let cluster = &measure.cluster;
     let check =
         |index: u16| layout.scenario.steady_state.get_index(usize::from(index)).map_or("", |(name, _)| name.as_str());
     // The second field orders simultaneous entries, so that an injection precedes its consequences.
-    let mut entries: Vec<(Time, u8, [String; 3])> = Vec::new();
-    let mut note = |time: Time, order: u8, what: &str, subject: &str, more: String| {
-        entries.push((time, order, [what.to_owned(), subject.to_owned(), more]));
+    let mut entries: Vec<(Time, u8, JournalEntry)> = Vec::new();
+    let mut note = |time: Time, order: u8, event: JournalEvent, subject: &str, details: String| {
+        entries.push((
+            time,
+            order,
+            JournalEntry { t_s: time.as_secs_f64(), event, subject: subject.to_owned(), details },
+        ));
     };
     for record in &chaos.injections {
         let title = &layout.faults[usize::from(record.fault.0)];
-        note(record.begun, 0, "strike", title, victims(layout, cluster, record));
+        note(record.begun, 0, JournalEvent::Injected, title, victims(layout, cluster, record));
         if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
-            note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
+            note(ended, 3, JournalEvent::FaultEnded, title, format!("strike {}", record.injection.0));
         }
     }
     for action in &chaos.actions {
         let title = &layout.faults[usize::from(action.action.0)];
-        note(action.done, 2, "action", title, String::new());
+        note(action.done, 2, JournalEvent::Action, title, String::new());
         if let Some(ended) = action.ended.filter(|ended| *ended > action.done) {
-            note(ended, 3, "taken back", title, String::new());
+            note(ended, 3, JournalEvent::ActionReverted, title, String::new());
         }
     }
     for (time, (index, holds)) in &chaos.steady.0 {
-        note(*time, 1, if *holds { "steady" } else { "broken" }, check(index.0), String::new());
+        note(
+            *time,
+            1,
+            if *holds { JournalEvent::SteadyStateMet } else { JournalEvent::SteadyStateViolated },
+            check(index.0),
+            String::new(),
+        );
     }
     if let Some((time, index)) = chaos.halted {
-        note(time, 2, "halted", check(index.0), "all faults were stopped, and no more are injected".to_owned());
+        note(
+            time,
+            2,
+            JournalEvent::Halted,
+            check(index.0),
+            "all faults were stopped, and no more are injected".to_owned(),
+        );
     }
     for (time, (policy, turn)) in &measure.breaker_transitions.0 {
         let name = measure.policies.get(policy).map_or("", |policy| &policy.name);
-        note(*time, 2, "breaker", name.trim_start_matches("CircuitBreaker "), turn.label().to_owned());
+        note(*time, 2, JournalEvent::Breaker, name.trim_start_matches("CircuitBreaker "), turn.label().to_owned());
     }
     for (group_id, leaders) in &cluster.leaders {
         let (name, group) = layout.consensus_group(*group_id);
@@ -223,22 +231,30 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         for (time, leader) in &leaders.log.0 {
             let member = leader.map_or_else(|| name.clone(), |id| layout.member(*group_id, id));
             let place = leader.and_then(|id| seats[id.index()]).map(|seat| layout.place(seat));
-            note(*time, 2, if leader.is_some() { "leads" } else { "no leader" }, &member, place.unwrap_or_default());
+            note(
+                *time,
+                2,
+                if leader.is_some() { JournalEvent::NewLeader } else { JournalEvent::NoLeader },
+                &member,
+                place.unwrap_or_default(),
+            );
         }
     }
     for (time, (group_id, member)) in &cluster.replaced.0 {
-        note(*time, 2, "replaced", &layout.member(*group_id, *member), String::new());
+        note(*time, 2, JournalEvent::MemberReplaced, &layout.member(*group_id, *member), String::new());
     }
-    for (log, what) in [(&cluster.elected, "elected"), (&cluster.stepped_down, "stepped down")] {
+    for (log, what) in [(&cluster.elected, JournalEvent::Elected), (&cluster.stepped_down, JournalEvent::SteppedDown)] {
         for (time, leader) in &log.0 {
             note(*time, 2, what, &affected(layout, cluster, *leader), String::new());
         }
     }
     for (mechanism, times) in &cluster.mechanisms {
         let (id, what, how) = match *mechanism {
-            Mechanism::TwoPrimaries(id) => (id, "two primaries", "the former one acknowledges writes that are lost"),
-            Mechanism::LossyFailover(id) => (id, "writes lost", "the new leader had not received them"),
-            Mechanism::LeaderWithoutData(id) => (id, "writes lost", "the leader restarted without them"),
+            Mechanism::TwoPrimaries(id) => {
+                (id, JournalEvent::TwoPrimaries, "the former one acknowledges writes that are lost")
+            }
+            Mechanism::LossyFailover(id) => (id, JournalEvent::WritesLost, "the new leader had not received them"),
+            Mechanism::LeaderWithoutData(id) => (id, JournalEvent::WritesLost, "the leader restarted without them"),
             _ => continue,
         };
         // A mechanism that stays at work is recorded every second.
@@ -248,31 +264,37 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
 
             let end = stretch[stretch.len() - 1] + SimDuration::from_secs(1);
             if matches!(mechanism, Mechanism::TwoPrimaries(_)) && end.since(Time::ZERO) < layout.scenario.duration {
-                note(end, 3, "one primary", name, "the former one acknowledges no more writes".to_owned());
+                note(end, 3, JournalEvent::OnePrimary, name, "the former one acknowledges no more writes".to_owned());
             }
         }
     }
     for (time, (pod, service)) in &cluster.missing_dependencies.0 {
         let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("the service exists");
-        note(*time, 4, "cannot start", &affected(layout, cluster, *pod), format!("dependency {needed} is unavailable"));
+        note(
+            *time,
+            4,
+            JournalEvent::CannotStart,
+            &affected(layout, cluster, *pod),
+            format!("dependency {needed} is unavailable"),
+        );
     }
     for (time, renewed) in &cluster.dns_updates.0 {
-        note(*time, 2, if *renewed { "names renewed" } else { "names not renewed" }, "API", String::new());
+        note(*time, 2, if *renewed { JournalEvent::DnsRenewed } else { JournalEvent::DnsStale }, "API", String::new());
     }
     for (time, (group_id, rule)) in &cluster.violations.0 {
-        note(*time, 2, "promise broken", layout.consensus_settings(*group_id).0, rule.label().to_owned());
+        note(*time, 2, JournalEvent::Violation, layout.consensus_settings(*group_id).0, rule.label().to_owned());
     }
     for (time, release, entry) in &measure.releases.log {
         let share = entry.share.map(|share| format!("at {share}%"));
         let reason = entry.reason.map(|reason| format!("({})", reason.label()));
         let how = [Some(entry.phase.label().to_owned()), share, reason].into_iter().flatten().collect::<Vec<_>>();
-        note(*time, 3, "release", &layout.releases[usize::from(release.0)], how.join(" "));
+        note(*time, 3, JournalEvent::Release, &layout.releases[usize::from(release.0)], how.join(" "));
     }
     for (time, (recovery, end)) in &cluster.recoveries.0 {
         let what = match end {
-            RecoveryEnd::Succeeded => "healed",
-            RecoveryEnd::Failed => "not healed",
-            RecoveryEnd::Unfinished => "not healed yet",
+            RecoveryEnd::Succeeded => JournalEvent::Healed,
+            RecoveryEnd::Failed => JournalEvent::NotHealed,
+            RecoveryEnd::Unfinished => JournalEvent::NotHealedYet,
         };
         let incident = recovery.incident;
         // Round the duration for readability. healing.csv has the exact value.
@@ -283,9 +305,8 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     }
     for (time, scaling) in &cluster.scalings.0 {
         let subject = &layout.pods[usize::from(scaling.replica_set.0)].name;
-        note(*time, 5, "scaled", subject, format!("{} to {}", scaling.from, scaling.to));
+        note(*time, 5, JournalEvent::Scaled, subject, format!("{} to {}", scaling.from, scaling.to));
     }
     entries.order_by_key(|(time, order, _)| (*time, *order));
-    let row = |(time, _, [what, subject, more]): (Time, u8, [String; 3])| vec![seconds(time), what, subject, more];
-    Table::new("journal", "t_s,what,of,how", entries.into_iter().map(row).collect())
+    entries.into_iter().map(|(.., entry)| entry).collect()
 }

@@ -10,8 +10,9 @@ use models::consensus::{ConsensusGroupId, Status};
 use models::raft::{MemberId, Role};
 use models::self_healing::{Action, Cause};
 use models::service::ServiceId;
+use sim_core::logs::{Healing, HealingEnd, Logs, MemberRole, MemberStatus, Placement, Scaling, Unplaced};
 use sim_core::metric_value::MetricValue;
-use sim_core::results::{Group, Series, Table};
+use sim_core::results::{Group, Series};
 use sim_core::{Time, metric};
 
 use super::{Replication, chaos};
@@ -162,16 +163,22 @@ pub(super) fn leaders(
     ]
 }
 
-/// The table of each consensus member's sampled role, term and commit index.
-pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
-    let row = |&(time, group, member, status): &(Time, ConsensusGroupId, MemberId, Status)| {
-        let Status { role, term, commit } = status;
-        let member = layout.member(group, member);
-        let role = role.map_or("down", Role::label).to_owned();
-        vec![time.as_secs_f64().to_string(), member, role, term.to_string(), commit.to_string()]
+/// Each consensus member's sampled role, term and commit index.
+pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Vec<MemberStatus> {
+    let sample = |&(time, group, member, status): &(Time, ConsensusGroupId, MemberId, Status)| MemberStatus {
+        t_s: time.as_secs_f64(),
+        member: layout.member(group, member),
+        role: match status.role {
+            Some(Role::Follower) => MemberRole::Follower,
+            Some(Role::PreCandidate) => MemberRole::PreCandidate,
+            Some(Role::Candidate) => MemberRole::Candidate,
+            Some(Role::Leader) => MemberRole::Leader,
+            None => MemberRole::Down,
+        },
+        term: status.term,
+        commit: status.commit,
     };
-    let rows: Vec<Vec<String>> = replication.measure.cluster.members.rows.iter().map(row).collect();
-    (!rows.is_empty()).then(|| Table::new("members", "t_s,member,role,term,commit", rows))
+    replication.measure.cluster.members.rows.iter().map(sample).collect()
 }
 
 /// Whether any service declares its memory use.
@@ -279,65 +286,56 @@ fn gauge_series(cluster: &ClusterMeter, knows_memory: bool) -> Series {
     Series::new("cluster", "run", &columns, vec![group])
 }
 
-/// The cluster's event logs for one replication.
-pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Table> {
+/// The logs of the cluster and of its faults.
+pub(super) fn logs(layout: &Layout<'_>, replication: &Replication) -> Logs {
     let scenario = layout.scenario;
+    let mut logs = Logs::default();
     if !scenario.has_cluster() {
-        return Vec::new();
+        return logs;
     }
+
     let cluster = &replication.measure.cluster;
-    let seconds = |time: Time| time.as_secs_f64().to_string();
-    let recoveries = cluster.recoveries.0.iter().map(|(time, (recovery, end))| {
-        let what = chaos::affected(layout, cluster, recovery.incident.affected);
-        let why = recovery.incident.cause.label();
-        let action = recovery.incident.action.label();
-        let success = match end {
-            RecoveryEnd::Succeeded => "yes",
-            RecoveryEnd::Failed => "no",
-            RecoveryEnd::Unfinished => "under way",
-        };
-        vec![
-            seconds(*time),
-            what,
-            why.to_owned(),
-            action.to_owned(),
-            success.to_owned(),
-            recovery.took.as_secs_f64().to_string(),
-        ]
-    });
-    let scalings = cluster.scalings.0.iter().map(|(time, scaling)| {
-        let name = layout.pods[usize::from(scaling.replica_set.0)].name.clone();
-        vec![seconds(*time), name, scaling.from.to_string(), scaling.to.to_string(), scaling.reason.label().to_owned()]
-    });
-    let unplaced = replication.unplaced.iter().map(|(replica_set, pods, unfit)| {
-        vec![layout.pods[usize::from(replica_set.0)].name.clone(), pods.to_string(), unfit.to_string()]
-    });
-    let mut tables = vec![
-        Table::new("unplaced", "deployment,pods,why", unplaced.collect()),
-        Table::new("healing", "t_s,what,why,action,success,took_s", recoveries.collect()),
-        Table::new("scaling", "t_s,deployment,from,to,reason", scalings.collect()),
-        chaos::faults(layout, replication),
-    ];
-    let placed = cluster.placement.iter().map(|((node, set), [first, last])| {
-        vec![
-            cluster.node_name(*node),
-            layout.pods[usize::from(set.0)].name.clone(),
-            first.to_string(),
-            last.to_string(),
-        ]
-    });
-    if !cluster.placement.is_empty() {
-        tables.push(Table::new("placement", "node,deployment,pods_at_start,pods_at_end", placed.collect()));
+    let deployment = |index: u16| layout.pods[usize::from(index)].name.clone();
+    for (time, (recovery, end)) in &cluster.recoveries.0 {
+        logs.healing.push(Healing {
+            t_s: time.as_secs_f64(),
+            subject: chaos::affected(layout, cluster, recovery.incident.affected),
+            cause: recovery.incident.cause.label(),
+            action: recovery.incident.action.label(),
+            end: match end {
+                RecoveryEnd::Succeeded => HealingEnd::Succeeded,
+                RecoveryEnd::Failed => HealingEnd::Failed,
+                RecoveryEnd::Unfinished => HealingEnd::Unfinished,
+            },
+            took_s: recovery.took.as_secs_f64(),
+        });
     }
-    tables.extend(super::stateful_set_stalls::table(layout, replication));
-    tables.extend(super::gitops::table(layout, replication));
-    if !scenario.actions.is_empty() {
-        tables.push(chaos::actions(layout, replication));
+    for (time, scaling) in &cluster.scalings.0 {
+        logs.scaling.push(Scaling {
+            t_s: time.as_secs_f64(),
+            deployment: deployment(scaling.replica_set.0),
+            from: scaling.from,
+            to: scaling.to,
+            reason: scaling.reason.label(),
+        });
     }
+    for (set, pods, unfit) in &replication.unplaced {
+        logs.unplaced.push(Unplaced { deployment: deployment(set.0), pods: *pods, why: unfit.to_string() });
+    }
+    for (&(node, set), &[pods_at_start, pods_at_end]) in &cluster.placement {
+        let node = cluster.node_name(node);
+        logs.placement.push(Placement { node, deployment: deployment(set.0), pods_at_start, pods_at_end });
+    }
+
+    logs.stalls = super::stateful_set_stalls::log(layout, replication);
+    logs.gitops = super::gitops::log(layout, replication);
+    logs.faults = chaos::faults(layout, replication);
+    logs.actions = chaos::actions(layout, replication);
+
     let is_eventful = [scenario.faults.len(), scenario.actions.len(), scenario.steady_state.len()] != [0; 3];
-    let has_failover = replication.measure.cluster.elected.0.iter().any(|(time, _)| *time > Time::ZERO);
+    let has_failover = cluster.elected.0.iter().any(|(time, _)| *time > Time::ZERO);
     if is_eventful || has_failover {
-        tables.push(chaos::journal(layout, &replication.measure));
+        logs.journal = chaos::journal(layout, &replication.measure);
     }
-    tables
+    logs
 }

@@ -12,23 +12,24 @@ use models::scale::Autoscaler;
 use models::scale::constraint::{Constraint, Rule};
 use serde::Serialize;
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
+use sim_core::logs::ControllerDecision;
 use sim_core::order::Order;
-use sim_core::results::Table;
 
 /// A decision, or a series of them, and the settings behind it.
 pub(super) struct Explained {
     pub(super) from: Time,
     pub(super) to: Time,
-    /// The kind of cause, such as "higher term".
-    pub(super) kind: &'static str,
+    /// The kind of cause.
+    pub(super) kind: CauseKind,
     /// What the controller did.
     pub(super) claim: String,
     /// The settings with their values, such as "`pre_vote` is false".
     pub(super) settings: String,
 }
 
-/// The table of flapping autoscalers, release analyses and elections. `None` if there are none.
-pub(super) fn table(layout: &Layout<'_>, measure: &Measure, end: Time) -> Option<Table> {
+/// The decisions of flapping autoscalers, release analyses and elections, in order.
+pub(super) fn log(layout: &Layout<'_>, measure: &Measure, end: Time) -> Vec<ControllerDecision> {
     let decisions = &measure.cluster.decisions;
     let mut all = Vec::new();
     for set in decisions.autoscalers.keys() {
@@ -53,10 +54,17 @@ pub(super) fn table(layout: &Layout<'_>, measure: &Measure, end: Time) -> Option
 
     let mut rows = Vec::new();
     for (controller, subject, found) in all {
-        let [from, to] = [found.from, found.to].map(|time| format!("{:.3}", time.as_secs_f64()));
-        rows.push(vec![from, to, controller.to_owned(), subject, found.kind.to_owned(), found.claim, found.settings]);
+        rows.push(ControllerDecision {
+            from_s: found.from.as_secs_f64(),
+            to_s: found.to.as_secs_f64(),
+            controller,
+            subject,
+            kind: found.kind,
+            decision: found.claim,
+            settings: found.settings,
+        });
     }
-    (!rows.is_empty()).then(|| Table::new("decisions", "from_s,to_s,controller,subject,kind,decision,settings", rows))
+    rows
 }
 
 /// Quotes the setting at `path` within `settings`, as in "`step` is Pods(1)".

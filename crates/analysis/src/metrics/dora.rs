@@ -14,8 +14,7 @@ use models::cluster::ReleaseId;
 use models::pipeline::PipelineId;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
-use sim_core::results::Table;
-use sim_core::{Time, metric};
+use sim_core::{Time, logs, metric};
 
 use super::{Replication, mean};
 
@@ -74,33 +73,28 @@ fn pipeline_metrics(
     ]
 }
 
-/// The table of pushes, with the outcome and timings of each.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
+/// The pushes, with the outcome and timings of each.
+pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<logs::Push> {
     let scenario = layout.scenario;
-    if scenario.pipelines.is_empty() {
-        return None;
-    }
-    let seconds = |time: Option<Time>| time.map_or_else(String::new, |time| time.as_secs_f64().to_string());
     let rows = replication.measure.pushes.iter().map(|((id, _), push)| {
         let (name, pipeline) = scenario.pipelines.get_index(usize::from(id.0)).expect("a pipeline of the scenario");
         let team = pipeline.teams.get_index(usize::from(push.team)).expect("a team of the pipeline").0;
         let job = push
             .stopped_by
             .map(|job| pipeline.jobs.get_index(usize::from(job.0)).expect("the job belongs to the pipeline").0);
-        vec![
-            seconds(Some(push.at)),
-            name.clone(),
-            team.clone(),
-            layout.releases[usize::from(push.release.0)].clone(),
-            push.ended.map_or_else(String::new, |ended| ended.label().to_owned()),
-            job.cloned().unwrap_or_default(),
-            seconds(push.deploying),
-            seconds(push.deployed.or(push.restored)),
-            seconds(push.failed),
-            seconds(push.restored),
-            seconds(push.delivered),
-        ]
+        logs::Push {
+            t_s: push.at.as_secs_f64(),
+            pipeline: name.clone(),
+            team: team.clone(),
+            change: layout.releases[usize::from(push.release.0)].clone(),
+            result: push.ended.map(|ended| ended.label()),
+            stopped_by: job.cloned(),
+            deploying_s: push.deploying.map(Time::as_secs_f64),
+            deployed_s: push.deployed.or(push.restored).map(Time::as_secs_f64),
+            failed_s: push.failed.map(Time::as_secs_f64),
+            restored_s: push.restored.map(Time::as_secs_f64),
+            delivered_s: push.delivered.map(Time::as_secs_f64),
+        }
     });
-    let header = "t_s,pipeline,team,change,run,stopped_by,deploying_s,deployed_s,failed_s,restored_s,delivered_s";
-    Some(Table::new("pushes", header, rows.collect()))
+    rows.collect()
 }

@@ -2,7 +2,7 @@
 
 use gameday_spec::layout::Layout;
 use models::gitops::{Drift, Reverted};
-use sim_core::results::Table;
+use sim_core::logs::GitOpsRevert;
 
 use super::Replication;
 
@@ -15,8 +15,8 @@ pub(super) fn describe(layout: &Layout<'_>, drift: Drift) -> String {
     }
 }
 
-/// One row for each reverted change, if any service has a GitOps controller.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
+/// The reverted changes, in order.
+pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<GitOpsRevert> {
     let services = &layout.scenario.services;
     let row = |revert: &Reverted| {
         let kind = match revert.drift {
@@ -25,9 +25,12 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Ta
             _ => "version",
         };
         let (service, _) = services.get_index(usize::from(revert.service.0)).expect("a service of the scenario");
-        vec![revert.at.as_secs_f64().to_string(), service.clone(), kind.to_owned(), describe(layout, revert.drift)]
+        GitOpsRevert {
+            t_s: revert.at.as_secs_f64(),
+            service: service.clone(),
+            reverted: kind,
+            details: describe(layout, revert.drift),
+        }
     };
-    let rows = replication.measure.cluster.reverted.iter().map(row);
-    let is_used = services.values().any(|service| service.gitops.is_some());
-    is_used.then(|| Table::new("gitops", "t_s,service,reverted,details", rows.collect()))
+    replication.measure.cluster.reverted.iter().map(row).collect()
 }

@@ -25,9 +25,9 @@ use gameday_spec::layout::Layout;
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::Kind;
+use sim_core::logs::{Health, HealthPeriod};
 use sim_core::metric_value::Better;
 use sim_core::order::Order;
-use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
 
 use self::incidents::Incidents;
@@ -57,34 +57,16 @@ const SETTLED: usize = 6;
 /// exceeds `factor * baseline + margin`.
 const MUCH: (f64, f64) = (10.0, 10.0);
 
-/// The health of a part of the system, such as a service or a node pool.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
-    Up,
-    Degraded,
-    Down,
-}
-
-impl State {
-    const fn label(self) -> &'static str {
-        match self {
-            State::Up => "up",
-            State::Degraded => "degraded",
-            State::Down => "down",
-        }
-    }
-}
-
 /// A health observation in one sampling interval: the state that it implies, its severity within that state, and its
 /// description.
-type Finding = (State, f64, String);
+type Finding = (Health, f64, String);
 
 /// The findings of one health signal, indexed by sampling interval. The list may end before the run does.
 type Track = Vec<Option<Finding>>;
 
-/// Builds the health table: one row per period in which a part of the system stayed in one state, with the evidence
+/// Lists each period in which a part of the system stayed in one state, with the evidence
 /// from its worst sampling interval.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
+pub(super) fn periods(layout: &Layout<'_>, replication: &Replication) -> Vec<HealthPeriod> {
     let scenario = layout.scenario;
     let measure = &replication.measure;
     let steps = &measure.run.steps;
@@ -121,23 +103,23 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
         }
         timeline.add("component", name, &tracks);
     }
-    Table::new("health", "kind,subject,state,from_s,to_s,evidence", timeline.rows)
+    timeline.rows
 }
 
 struct Timeline<'a> {
     steps: &'a [StepMetrics],
-    rows: Vec<Vec<String>>,
+    rows: Vec<HealthPeriod>,
 }
 
 impl Timeline<'_> {
     /// Adds a row for each period in which `subject` stayed in one health state.
-    fn add(&mut self, kind: &str, subject: &str, tracks: &[Track]) {
+    fn add(&mut self, kind: &'static str, subject: &str, tracks: &[Track]) {
         let findings = |at: usize| tracks.iter().filter_map(|track| track.get(at)?.clone()).collect();
         let found: Vec<Finding> = (0..self.steps.len()).map(|at| combine(findings(at))).collect();
-        let mut periods: Vec<(State, Time, Time, &Finding)> = Vec::new();
-        let mut state = State::Up;
+        let mut periods: Vec<(Health, Time, Time, &Finding)> = Vec::new();
+        let mut state = Health::Up;
         for (at, (step, finding)) in self.steps.iter().zip(&found).enumerate() {
-            let soon = found[at..].iter().take(SETTLED).map(|(state, ..)| *state).max().unwrap_or(State::Up);
+            let soon = found[at..].iter().take(SETTLED).map(|(state, ..)| *state).max().unwrap_or(Health::Up);
             state = finding.0.max(soon.min(state));
             match periods.last_mut().filter(|(last, ..)| *last == state) {
                 Some((_, _, to, worst)) => {
@@ -149,9 +131,13 @@ impl Timeline<'_> {
                 None => periods.push((state, step.start(), step.end, finding)),
             }
         }
-        let row = |(state, from, to, (.., evidence)): (State, Time, Time, &Finding)| {
-            let [from, to] = [from, to].map(|time| time.as_secs_f64().to_string());
-            vec![kind.to_owned(), subject.to_owned(), state.label().to_owned(), from, to, evidence.clone()]
+        let row = |(state, from, to, (.., evidence)): (Health, Time, Time, &Finding)| HealthPeriod {
+            kind,
+            subject: subject.to_owned(),
+            state,
+            from_s: from.as_secs_f64(),
+            to_s: to.as_secs_f64(),
+            evidence: evidence.clone(),
         };
         self.rows.extend(periods.into_iter().map(row));
     }
@@ -160,7 +146,7 @@ impl Timeline<'_> {
 /// Combines the findings of a sampling interval, worst first.
 fn combine(mut found: Vec<Finding>) -> Finding {
     found.order_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
-    let (state, weight) = found.first().map_or((State::Up, 0.0), |(state, weight, _)| (*state, *weight));
+    let (state, weight) = found.first().map_or((Health::Up, 0.0), |(state, weight, _)| (*state, *weight));
     (state, weight, found.into_iter().map(|(.., evidence)| evidence).collect::<Vec<_>>().join("; "))
 }
 
@@ -178,7 +164,7 @@ fn bad(what: &str, stream: &Stream<'_>) -> Track {
 fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
     for segment in elevated_rates::segments(counts) {
         let share = segment.count.rate();
-        let state = if share >= DOWN { State::Down } else { State::Degraded };
+        let state = if share >= DOWN { Health::Down } else { Health::Degraded };
         let evidence = format!("{}% of {what} failed or were slow", short(100.0 * share));
         track[segment.steps].fill(Some((state, share, evidence)));
     }
@@ -192,7 +178,7 @@ fn slow(steps: &[StepMetrics]) -> Track {
         let p95 = p95(step).filter(|p95| *p95 > SLOW * baseline)?;
         let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(baseline / 1e6));
         // Give high latency the lowest severity, because bad requests and missing replicas are more informative.
-        Some((State::Degraded, 0.0, evidence))
+        Some((Health::Degraded, 0.0, evidence))
     };
     let is_certain = |at: usize| {
         steps[at].ok >= EVENTS_MIN && steps[at].quantiles.is_some_and(|[median, ..]| median as f64 > SLOW * baseline)
@@ -249,7 +235,7 @@ fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
 /// Reports a degraded or down state if `ready / wanted` is below `enough`. The counts are of replicas or nodes.
 fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Finding> {
     let share = f64::from(ready) / f64::from(wanted);
-    let state = if ready == 0 { State::Down } else { State::Degraded };
+    let state = if ready == 0 { Health::Down } else { Health::Degraded };
     (wanted > 0 && share < enough).then(|| (state, 1.0 - share, format!("{ready} of {wanted} {what} ready")))
 }
 
@@ -276,7 +262,7 @@ fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
         Kind::Span => " ms".to_owned(),
     };
     let is_gone = better == Better::Higher && matches!(kind, Kind::Level(_)) && value == 0.0;
-    let state = if is_gone { State::Down } else { State::Degraded };
+    let state = if is_gone { Health::Down } else { Health::Degraded };
     let weight = if value > baseline { 1.0 - baseline / value } else { 1.0 - value / baseline };
     let name = name.replace('_', " ");
     Some((state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(baseline))))
@@ -291,7 +277,7 @@ fn leaderless(leaders: &LeaderMeter, step: &StepMetrics, end: Time) -> Option<Fi
         without.map(|((since, _), until)| until.min(step.end).since((*since).max(from).min(until.min(step.end))));
     let missing = in_step.fold(SimDuration::ZERO, |sum, span| sum + span);
     let share = missing.as_secs_f64() / step.length.as_secs_f64();
-    let state = if share >= DOWN { State::Down } else { State::Degraded };
+    let state = if share >= DOWN { Health::Down } else { Health::Degraded };
     (missing > SimDuration::ZERO).then(|| (state, share, format!("no leader for {} s", short(missing.as_secs_f64()))))
 }
 

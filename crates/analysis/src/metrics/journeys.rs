@@ -8,10 +8,10 @@ use gameday_spec::schema::Scenario;
 use models::requests::workload::{Funnel, FunnelStep};
 use models::traffic::Visit;
 use serde::{Deserialize, Serialize};
-use sim_core::Time;
 use sim_core::metric::journey as names;
 use sim_core::metric_value::{Metric, MetricValue};
-use sim_core::results::{Group, Series, Table};
+use sim_core::results::{Group, Series};
+use sim_core::{Time, logs};
 
 /// The number of batches that give the interval of a single replication.
 const BATCHES: usize = 20;
@@ -222,21 +222,24 @@ fn with_coming_losses(visit: &Visit, samples: &[(Time, Funnel)], metric: &Metric
     later
 }
 
-pub(super) fn funnel(scenario: &Scenario, measure: &Measure) -> Option<Table> {
-    let counts: [fn(&FunnelStep) -> u64; 5] =
-        [|step| step.reached, |step| step.left, |step| step.failed, |step| step.gave_up, |step| step.stuck];
-
+pub(super) fn funnel(scenario: &Scenario, measure: &Measure) -> Vec<logs::FunnelStep> {
     let mut rows = Vec::new();
     for (workload, visit, samples) in journeys(scenario, measure) {
         let period = Period(samples);
         for (index, (name, value)) in visit.steps.keys().zip(period.lost_values(visit)).enumerate() {
-            let mut row = vec![workload.clone(), name.clone()];
-            row.extend(counts.map(|count| period.at_step(index, count).to_string()));
-            row.push(format!("{value:.2}"));
-            rows.push(row);
+            rows.push(logs::FunnelStep {
+                workload: workload.clone(),
+                step: name.clone(),
+                reached: period.at_step(index, |step| step.reached) as u64,
+                left: period.at_step(index, |step| step.left) as u64,
+                failed: period.at_step(index, |step| step.failed) as u64,
+                gave_up: period.at_step(index, |step| step.gave_up) as u64,
+                stuck: period.at_step(index, |step| step.stuck) as u64,
+                value_lost: value,
+            });
         }
     }
-    (!rows.is_empty()).then(|| Table::new("funnel", "workload,step,reached,left,failed,gave_up,stuck,value_lost", rows))
+    rows
 }
 
 /// The journeys that start, complete and are lost per second. Stuck users were not lost at any one time.

@@ -57,8 +57,10 @@ use models::outcome::Outcome;
 use models::schedule::Unfit;
 pub use names::{Catalogue, NameError};
 pub use root_cause::explain;
+pub(crate) use root_cause::first_causes;
+use sim_core::logs::Logs;
 use sim_core::metric_value::MetricValue;
-use sim_core::results::{Group, Series, Table};
+use sim_core::results::{Group, Series};
 use sim_core::stats::{Histogram, mean};
 use sim_core::{SimDuration, Time, metric};
 
@@ -292,23 +294,26 @@ fn chunk_means(steps: &[(Time, f64)]) -> Vec<f64> {
     steps.chunks(size).map(|chunk| mean(chunk.iter().map(|(_, mean)| *mean))).collect()
 }
 
-/// The tables and event logs of one replication.
-pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Table> {
-    let mut tables = cluster::tables(layout, replication);
-    tables.extend(cluster::members(layout, replication));
-    tables.extend(release::table(layout, replication));
-    tables.extend(decisions::table(layout, &replication.measure, replication.end));
-    tables.extend(partitions::table(layout, &replication.measure));
-    tables.extend(journeys::funnel(layout.scenario, &replication.measure));
-    tables.extend(dora::table(layout, replication));
-    tables.extend(call_graph::table(layout, replication));
-    tables.extend(call_graph::component_uses(layout.scenario));
+/// The event logs of one replication, except the states of its pods.
+pub(crate) fn logs(layout: &Layout<'_>, replication: &Replication) -> Logs {
+    let measure = &replication.measure;
+    let mut logs = Logs {
+        members: cluster::members(layout, replication),
+        releases: release::log(layout, replication),
+        decisions: decisions::log(layout, measure, replication.end),
+        partitions: partitions::log(layout, measure),
+        funnel: journeys::funnel(layout.scenario, measure),
+        pushes: dora::log(layout, replication),
+        call_graph: call_graph::edges(layout, replication),
+        component_uses: call_graph::component_uses(layout.scenario),
+        health: health::periods(layout, replication),
+        causes: first_causes(layout, measure),
+        ..cluster::logs(layout, replication)
+    };
     if let Some(alerts) = &replication.alerts {
-        tables.extend(alerts::tables(alerts, detect_incidents(layout, replication)));
+        alerts::add_logs(&mut logs, alerts, detect_incidents(layout, replication));
     }
-    tables.push(health::table(layout, replication));
-    tables.push(root_cause::table(layout, &replication.measure));
-    tables
+    logs
 }
 
 /// The series of one replication.

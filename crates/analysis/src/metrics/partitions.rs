@@ -4,10 +4,10 @@ use gameday_engine::measure::Measure;
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::Target;
 use models::chaos::{Disruption, Impact};
-use sim_core::results::Table;
+use sim_core::logs::Partition;
 
-/// One row for each injection of a partition. `None` if there was none.
-pub fn table(layout: &Layout<'_>, measure: &Measure) -> Option<Table> {
+/// Each injection of a partition.
+pub fn log(layout: &Layout<'_>, measure: &Measure) -> Vec<Partition> {
     let mut rows = Vec::new();
     for record in &measure.chaos.injections {
         let Some(fault) = layout.scenario.faults.get(usize::from(record.fault.0)) else { continue };
@@ -23,17 +23,17 @@ pub fn table(layout: &Layout<'_>, measure: &Measure) -> Option<Table> {
         }
         let is_one_way = matches!(&fault.what, Disruption::Partition(partition) if partition.one_way);
         let direction = if is_one_way { " in one direction" } else { "" };
-        rows.push(vec![
-            record.begun.as_secs_f64().to_string(),
-            record.ended.map(|ended| ended.as_secs_f64().to_string()).unwrap_or_default(),
-            part(target),
-            target.region.clone().unwrap_or_default(),
-            target.zone_number().map(|zone| zone.to_string()).unwrap_or_default(),
-            part(&fault.from),
-            format!("{one} is cut off from {other}{direction}"),
-        ]);
+        rows.push(Partition {
+            from_s: record.begun.as_secs_f64(),
+            to_s: record.ended.map(|ended| ended.as_secs_f64()),
+            part: part(target),
+            region: target.region.clone(),
+            zone: target.zone_number(),
+            other_part: part(&fault.from),
+            description: format!("{one} is cut off from {other}{direction}"),
+        });
     }
-    (!rows.is_empty()).then(|| Table::new("partitions", "from_s,to_s,part,region,zone,other_part,description", rows))
+    rows
 }
 
 /// The service, component or workload that a target names, as in `services.shop`. Empty if it names none.

@@ -1,4 +1,4 @@
-//! The actual state of the pods of each service, zone and node over time, for the table `pod_states`.
+//! The actual state of the pods of each service, zone and node over time.
 //!
 //! The states are sampled, and the worst state between two samples is kept too. A pod that is down for less than
 //! the [polling interval](PodHistory::poll_interval) can be missed.
@@ -9,8 +9,8 @@ use gameday_spec::layout::Layout;
 use models::cluster::PodState;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::world::World;
+use sim_core::logs::{NodeState, PodCounts, PodHolder, PodSample};
 use sim_core::order::Order;
-use sim_core::results::Table;
 use sim_core::{SimDuration, Time};
 
 /// The maximum number of samples in a run.
@@ -26,18 +26,11 @@ enum Holder {
     Node(u16, u16, NodeId),
 }
 
-/// The number of pods in each state.
+/// The pods of a holder, and its state if it is a node.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Counts {
-    /// The ready pods of the service's first version.
-    ready: u32,
-    /// The ready pods of a version that was released during the run.
-    updated: u32,
-    unready: u32,
-    terminating: u32,
-    down: u32,
-    /// The state of a node. It is empty for a service or zone.
-    node: &'static str,
+    pods: PodCounts,
+    node: Option<NodeState>,
 }
 
 /// The samples so far. Only the changes are kept.
@@ -45,7 +38,7 @@ struct Counts {
 pub(crate) struct PodHistory {
     /// The replica set, place and state of each pod when they were last counted, and the place and state of each node.
     pods: Vec<(usize, Option<Place>, PodState)>,
-    nodes: Vec<(Place, &'static str)>,
+    nodes: Vec<(Place, NodeState)>,
     current: BTreeMap<Holder, Counts>,
     /// The counts at the latest sample.
     latest: BTreeMap<Holder, Counts>,
@@ -71,7 +64,7 @@ impl PodHistory {
         self.count(layout, world);
         for (holder, counts) in &self.current {
             let known = self.worst.get(holder).map(|(_, worst)| worst).or(self.latest.get(holder));
-            if counts.down > known.map_or(0, |known| known.down) {
+            if counts.pods.down > known.map_or(0, |known| known.pods.down) {
                 self.worst.insert(*holder, (now, *counts));
             }
         }
@@ -82,7 +75,9 @@ impl PodHistory {
         let first = self.changes.len();
         for (holder, counts) in &self.current {
             let mut before = self.latest.insert(*holder, *counts);
-            if let Some((time, worst)) = self.worst.remove(holder).filter(|(_, worst)| worst.down > counts.down) {
+            if let Some((time, worst)) =
+                self.worst.remove(holder).filter(|(_, worst)| worst.pods.down > counts.pods.down)
+            {
                 self.changes.push((time, *holder, worst));
                 before = Some(worst);
             }
@@ -107,7 +102,7 @@ impl PodHistory {
         (self.pods, self.nodes) = (pods().collect(), world.node_states().collect());
         let mut counts: BTreeMap<_, _> = self.current.keys().map(|holder| (*holder, Counts::default())).collect();
         for &(place, state) in &self.nodes {
-            counts.entry(Holder::Node(place.region.0, place.zone.0, place.node)).or_default().node = state;
+            counts.entry(Holder::Node(place.region.0, place.zone.0, place.node)).or_default().node = Some(state);
         }
         let services = &layout.scenario.services;
         let is_first = Vec::from_iter(
@@ -115,11 +110,11 @@ impl PodHistory {
         );
         for &(set, place, state) in &self.pods {
             let add = |counts: &mut Counts| match state {
-                PodState::Ready | PodState::Queueing if is_first[set] => counts.ready += 1,
-                PodState::Ready | PodState::Queueing => counts.updated += 1,
-                PodState::Unready => counts.unready += 1,
-                PodState::Ending => counts.terminating += 1,
-                PodState::Down => counts.down += 1,
+                PodState::Ready | PodState::Queueing if is_first[set] => counts.pods.ready += 1,
+                PodState::Ready | PodState::Queueing => counts.pods.updated += 1,
+                PodState::Unready => counts.pods.unready += 1,
+                PodState::Ending => counts.pods.terminating += 1,
+                PodState::Down => counts.pods.down += 1,
             };
             add(counts.entry(Holder::Service(layout.pods[set].service.0)).or_default());
             let Some(place) = place else { continue };
@@ -129,29 +124,25 @@ impl PodHistory {
         self.current = counts;
     }
 
-    /// A row for each change. `node_name` gives the name of a node in the results.
-    pub(crate) fn table(&self, layout: &Layout<'_>, node_name: impl Fn(NodeId) -> String) -> Table {
+    /// A sample for each change. `node_name` gives the name of a node in the results.
+    pub(crate) fn samples(&self, layout: &Layout<'_>, node_name: impl Fn(NodeId) -> String) -> Vec<PodSample> {
         let zone = |region: u16, zone: u16| match layout.scenario.regions.is_empty() {
             true => String::new(),
             false => layout.place((RegionId(region), ZoneId(zone))),
         };
         let row = |(time, holder, counts): &(Time, Holder, Counts)| {
-            let (kind, name, zone) = match *holder {
+            let (holder, name, zone) = match *holder {
                 Holder::Service(index) => {
                     let name = layout.scenario.services.get_index(usize::from(index))?.0;
-                    ("service", name.clone(), String::new())
+                    (PodHolder::Service, name.clone(), String::new())
                 }
                 Holder::Zone(region, id) => {
-                    ("zone", Some(zone(region, id)).filter(|name| !name.is_empty())?, String::new())
+                    (PodHolder::Zone, Some(zone(region, id)).filter(|name| !name.is_empty())?, String::new())
                 }
-                Holder::Node(region, id, node) => ("node", node_name(node), zone(region, id)),
+                Holder::Node(region, id, node) => (PodHolder::Node, node_name(node), zone(region, id)),
             };
-            let mut row = vec![time.as_secs_f64().to_string(), kind.to_owned(), name, zone, counts.node.to_owned()];
-            let pods = [counts.ready, counts.updated, counts.unready, counts.terminating, counts.down];
-            row.extend(pods.map(|count| count.to_string()));
-            Some(row)
+            Some(PodSample { t_s: time.as_secs_f64(), holder, name, zone, node_state: counts.node, pods: counts.pods })
         };
-        let header = "t_s,kind,subject,zone,node_state,ready,updated,unready,terminating,down";
-        Table::new("pod_states", header, self.changes.iter().filter_map(row).collect())
+        self.changes.iter().filter_map(row).collect()
     }
 }

@@ -7,18 +7,27 @@ use gameday_spec::layout::Layout;
 use models::cluster::ReleaseId;
 use models::rollout::Phase;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
+use sim_core::logs::ReleaseEvent;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
-use sim_core::results::{DegradedPeriod, Group, Series, Table};
+use sim_core::results::{DegradedPeriod, Group, Series};
 
 use super::root_cause::PREEMPTION;
 use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
 
 /// The root causes of failures that a rollout can produce even if the new version is healthy and enough pods are ready.
 /// The individual failed requests cannot be traced to the release, so their number is taken from the incidents.
-const UNTRACED: [&str; 7] =
-    ["warm-up", "stale addresses", "pinned connections", "uneven load", "cold cache", "connection limit", PREEMPTION];
+const UNTRACED: [CauseKind; 7] = [
+    CauseKind::WarmUp,
+    CauseKind::StaleAddresses,
+    CauseKind::PinnedConnections,
+    CauseKind::UnevenLoad,
+    CauseKind::ColdCache,
+    CauseKind::ConnectionLimit,
+    PREEMPTION,
+];
 
 /// The metrics of each release that no pipeline deploys.
 pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
@@ -44,7 +53,7 @@ fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<(String, Degrad
 /// The number of failed requests in the incidents that have an [`UNTRACED`] cause.
 fn untraced(incidents: &[&DegradedPeriod]) -> u64 {
     let is_untraced = |incident: &&&DegradedPeriod| {
-        let mut kinds = incident.why.chain.iter().map(|cause| cause.kind.as_str());
+        let mut kinds = incident.why.chain.iter().map(|cause| cause.kind);
         incident.harm() == Harm::Requests && kinds.any(|kind| UNTRACED.contains(&kind))
     };
     incidents.iter().filter(is_untraced).map(|incident| incident.failed).sum()
@@ -126,26 +135,21 @@ fn group(subject: String, counts: &[VersionCount], all: &[u64]) -> Group {
 }
 
 /// The event log of all releases.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
-    let scenario = layout.scenario;
-    if scenario.releases.is_empty() {
-        return None;
+pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<ReleaseEvent> {
+    let mut events = Vec::new();
+    for (time, id, entry) in &replication.measure.releases.log {
+        let service = &layout.scenario.releases[usize::from(id.0)].service;
+        let [old_errors_pct, new_errors_pct] = entry.error_rates.map(|rate| rate.map(|rate| 100.0 * rate));
+        events.push(ReleaseEvent {
+            t_s: time.as_secs_f64(),
+            service: service.clone(),
+            version: layout.releases[usize::from(id.0)][service.len() + 1..].to_owned(),
+            phase: entry.phase.label(),
+            share_pct: entry.share,
+            old_errors_pct,
+            new_errors_pct,
+            reason: entry.reason.map(|reason| reason.label()),
+        });
     }
-    let percent = |rate: Option<f64>| rate.map_or_else(String::new, |rate| format!("{:.3}", 100.0 * rate));
-    let rows = replication.measure.releases.log.iter().map(|(time, id, entry)| {
-        let service = &scenario.releases[usize::from(id.0)].service;
-        let release = &layout.releases[usize::from(id.0)][service.len() + 1..];
-        vec![
-            time.as_secs_f64().to_string(),
-            service.clone(),
-            release.to_owned(),
-            entry.phase.label().to_owned(),
-            entry.share.map_or_else(String::new, |share| share.to_string()),
-            percent(entry.error_rates[0]),
-            percent(entry.error_rates[1]),
-            entry.reason.map_or_else(String::new, |reason| reason.label().to_owned()),
-        ]
-    });
-    let header = "t_s,service,release,phase,share_pct,old_errors_pct,new_errors_pct,reason";
-    Some(Table::new("releases", header, rows.collect()))
+    events
 }

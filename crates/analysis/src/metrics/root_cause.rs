@@ -45,6 +45,7 @@ mod failed_or_slow_calls;
 mod hosts;
 mod hot_spots;
 mod imbalance;
+mod kinds;
 mod load;
 mod load_sources;
 mod mechanisms;
@@ -81,7 +82,8 @@ pub(super) use self::call_graph::lease_store;
 pub(super) use self::controllers::traffic_label;
 pub(super) use self::failed_checks::explain_check;
 pub(super) use self::resource_holders::{PREEMPTION, grown_connection_holders};
-pub(super) use self::summary::{series, table};
+pub(crate) use self::summary::first_causes;
+pub(super) use self::summary::series;
 use super::{Replication, triggers};
 use crate::metrics::incidents::requests::pooled_workloads::Pool;
 
@@ -127,7 +129,13 @@ pub fn explain(
         analysis.show_whole_rise(&mut why.chain);
         analysis.add_decisions(&mut why.chain, incident);
         for (depth, cause) in why.chain.iter().enumerate() {
-            tracing::debug!(depth, rule = cause.kind, is_certain = cause.is_certain, "final chain: {}", cause.claim);
+            tracing::debug!(
+                depth,
+                rule = cause.kind.label(),
+                is_certain = cause.is_certain,
+                "final chain: {}",
+                cause.claim
+            );
         }
         incident.why = why;
     }

@@ -2,8 +2,8 @@
 
 use gameday_spec::layout::Layout;
 use models::stateful::{Stall, StallReason, VolumeScope};
-use sim_core::Time;
-use sim_core::results::Table;
+use sim_core::cause_kind::CauseKind;
+use sim_core::{Time, logs};
 
 use super::Replication;
 
@@ -13,13 +13,13 @@ fn pod_name(layout: &Layout<'_>, stall: &Stall, ordinal: u32) -> String {
 }
 
 /// The stable identifier of a reason, for machine-readable output.
-pub(super) fn kind(reason: StallReason) -> &'static str {
+pub(super) fn kind(reason: StallReason) -> CauseKind {
     match reason {
-        StallReason::NodeUnreachable => "pod not replaced",
-        StallReason::VolumeNotDetached => "volume not detached",
-        StallReason::VolumeAttaching => "volume attachment",
-        StallReason::VolumeOutOfReach(..) => "volume location",
-        _ => "pod order",
+        StallReason::NodeUnreachable => CauseKind::PodNotReplaced,
+        StallReason::VolumeNotDetached => CauseKind::VolumeNotDetached,
+        StallReason::VolumeAttaching => CauseKind::VolumeAttachment,
+        StallReason::VolumeOutOfReach(..) => CauseKind::VolumeLocation,
+        _ => CauseKind::PodOrder,
     }
 }
 
@@ -44,24 +44,18 @@ pub(crate) fn describe(layout: &Layout<'_>, replication: &Replication, stall: &S
         StallReason::Predecessor(lower) => {
             format!("is not created until {} is ready (OrderedReady)", pod_name(layout, stall, lower))
         }
-        _ => "cannot run".to_owned(),
     };
     format!("pod {pod} {reason}")
 }
 
-/// The periods in which pods of StatefulSets could not run, if the scenario has a StatefulSet.
-pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
-    let seconds = |time: Time| time.as_secs_f64().to_string();
-    let row = |stall: &Stall| {
-        vec![
-            seconds(stall.from),
-            stall.until.map_or_else(String::new, seconds),
-            pod_name(layout, stall, stall.ordinal),
-            kind(stall.reason).replace(' ', "_"),
-            describe(layout, replication, stall),
-        ]
+/// The periods in which pods of StatefulSets could not run.
+pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<logs::Stall> {
+    let entry = |stall: &Stall| logs::Stall {
+        from_s: stall.from.as_secs_f64(),
+        until_s: stall.until.map(Time::as_secs_f64),
+        pod: pod_name(layout, stall, stall.ordinal),
+        reason: kind(stall.reason),
+        details: describe(layout, replication, stall),
     };
-    let rows = replication.measure.cluster.stalls.iter().filter(|stall| stall.until != Some(stall.from)).map(row);
-    let has_stateful_sets = layout.scenario.services.values().any(|service| service.stateful.is_some());
-    has_stateful_sets.then(|| Table::new("holdups", "t_s,until_s,pod,reason,details", rows.collect()))
+    replication.measure.cluster.stalls.iter().filter(|stall| stall.until != Some(stall.from)).map(entry).collect()
 }

@@ -15,8 +15,8 @@ use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterato
 use sim_core::digest::Digest;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
-use sim_core::results::{DegradedPeriod, Results, Table};
-use sim_core::root_cause::CHECK_CAUSES;
+use sim_core::results::{DegradedPeriod, Results};
+use sim_core::root_cause::CheckCause;
 use sim_core::sample::Sample;
 use sim_core::{Seed, SimDuration, Time};
 
@@ -283,7 +283,7 @@ impl<'a> Replications<'a> {
 
     /// The results to show beside the verdict of `assessment`, given those of the `stated` replications.
     ///
-    /// Their incidents, series and tables are those of one replication: one that shows why the verdict is not a pass,
+    /// Their incidents, series and logs are those of one replication: one that shows why the verdict is not a pass,
     /// or else one with an incident, if a stated one or over a tenth of all have any. If it is not a stated one, their
     /// metrics are its own too.
     pub(crate) fn explanation(&self, stated: &Results, assessment: &Assessment) -> Results {
@@ -306,19 +306,12 @@ impl<'a> Replications<'a> {
 
         let measured = (&described.finished.replication, &described.metrics[..]);
         let causes = metrics::failed_checks::unexplained(&self.layout, measured, assessment, &results.troubles);
-        let rows = causes.into_iter().map(|(check, why)| vec![check, serde_json::json!(why).to_string()]);
-        results.tables.push(Table::new(CHECK_CAUSES, "check,why", rows.collect()));
-
-        let notes = metrics::assumed_fencing::notes(&self.layout, measured.0);
-        match results.tables.iter_mut().find(|table| table.name == "caveats") {
-            Some(caveats) => caveats.rows.extend(notes),
-            None if notes.is_empty() => {}
-            None => results.tables.push(Table::new("caveats", "path,message,help", notes)),
-        }
+        results.check_causes = causes.into_iter().map(|(check, why)| CheckCause { check, why }).collect();
+        results.qualifications.caveats.extend(metrics::assumed_fencing::notes(&self.layout, measured.0));
 
         results.digest = stated.digest;
         results.troubled = troubled.len() as u32;
-        results.set_sample(Sample {
+        results.sample = Some(Sample {
             replications: assessment.replications(),
             described: described.index,
             is_final: assessment.is_final(),
@@ -326,7 +319,7 @@ impl<'a> Replications<'a> {
         results
     }
 
-    /// Combines `stated` replications into results, with the series and tables of `charted` and the incidents of
+    /// Combines `stated` replications into results, with the series and logs of `charted` and the incidents of
     /// `listed`. The incidents that made a check fail come first.
     fn results(&self, stated: &[Stated], charted: &Whole, listed: Option<&Whole>, assessment: &Assessment) -> Results {
         let scenario = self.task.scenario;
@@ -359,21 +352,20 @@ impl<'a> Replications<'a> {
             figures,
             series: metrics::series(layout, replication).into_iter().chain(combined::series(&contributions)).collect(),
             distributions,
-            tables: metrics::tables(layout, replication),
-            checks: Vec::new(),
+            logs: metrics::logs(layout, replication),
             limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
             troubled: stated.iter().filter(|stated| stated.has_incident).count() as u32,
             troubles,
-            scorecard: Vec::new(),
+            ..Results::default()
         };
 
         if let Some(pods) = &charted.finished.pods {
-            results.tables.push(pods.table(layout, |node| replication.measure.cluster.node_name(node)));
+            results.logs.pod_states = pods.samples(layout, |node| replication.measure.cluster.node_name(node));
         }
         results.set_triggers(&attributions);
         report::add_assessment(&mut results, assessment, self.is_interrupted);
         if !self.is_interrupted {
-            results.set_ranges(&assessment::metric_ranges(&self.all_evidence()[..self.stated.len()]));
+            results.ranges = assessment::metric_ranges(&self.all_evidence()[..self.stated.len()]);
         }
         results
     }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Results};
 
@@ -16,7 +17,7 @@ fn incident(results: &Results, harm: Harm) -> &DegradedPeriod {
 
 /// The kind and place of each cause, from the symptom to the root.
 fn chain(incident: &DegradedPeriod) -> Vec<(&str, &str)> {
-    incident.why.chain.iter().map(|cause| (cause.kind.as_str(), cause.at.as_str())).collect()
+    incident.why.chain.iter().map(|cause| (cause.kind.label(), cause.at.as_str())).collect()
 }
 
 /// A database that gets 10 writes per second.

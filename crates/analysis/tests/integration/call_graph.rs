@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 
 #[test]
 fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {
@@ -22,7 +23,7 @@ fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {
     )"#;
     let loaded = gameday_analysis::parse(&Source::new("graph.ron", text), Path::new("")).expect("a valid scenario");
     let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
-    let table = results.tables.iter().find(|table| table.name == "call_graph").expect("services call each other");
+    let table = results.tables().iter().find(|table| table.name == "call_graph").expect("services call each other");
     let rate = |caller: &str, callee: &str| {
         let row = table.rows.iter().find(|row| row[1] == caller && row[2] == callee);
         let row = row.unwrap_or_else(|| panic!("{caller} calls {callee}: {:?}", table.rows));

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::results::{Check, Verdict};
 
 /// Two servers with a total capacity of 200 req/s. One is down from minute 5 to minute 10 of 15.
@@ -159,7 +160,7 @@ fn hanging_requests_miss_the_slo() {
     assert_eq!(failed.map(|metric| metric.value), Some(0.0));
     let verdicts: Vec<Verdict> = results.checks.iter().map(|check| check.verdict).collect();
     assert_eq!(verdicts, [Verdict::Fail, Verdict::Pass, Verdict::Fail, Verdict::Fail], "{:?}", results.checks);
-    let journal = results.tables.iter().find(|table| table.name == "journal").expect("a fault has struck");
+    let journal = results.tables().iter().find(|table| table.name == "journal").expect("a fault has struck");
     assert!(journal.rows.iter().any(|row| row.contains(&"broken".to_owned())), "{:?}", journal.rows);
 }
 

@@ -1,5 +1,6 @@
 //! Tests the failovers of databases against what Redis and Patroni do. `tests/reality/databases/` has the recordings.
 
+use gameday_test_support::WrittenTables;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
 

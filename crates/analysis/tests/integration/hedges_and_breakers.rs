@@ -1,5 +1,6 @@
 //! Tests hedged requests and circuit breakers.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 use crate::helpers::{near, value};

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::harm::Harm;
 use sim_core::results::{Results, Verdict};
 use sim_core::root_cause::Evidence;
@@ -170,7 +171,7 @@ fn hundreds_of_recording_rules_with_one_name_are_all_evaluated() {
         faults: [(what: Errors("50%"), target: (service: "s399"), when: At("20s"))]"#,
         rules_by_service(SERVICES)
     ));
-    let rules = results.alert_rules();
+    let rules = &results.logs.alert_rules;
     assert!(rules.len() == SERVICES && rules.iter().all(|rule| !rule.partial), "{:?}", rules.last());
     let fired: Vec<&str> = rules.iter().filter(|rule| rule.fired_s.is_some()).map(|rule| &*rule.alert).collect();
     assert_eq!(fired, ["Errors399"]);
@@ -188,7 +189,7 @@ fn alerts_are_identical_with_one_or_two_threads_and_with_an_alert_triggered_faul
              - {alert: Never, expr: up > 1}\n"
         );
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().unwrap();
-        pool.install(|| run(&fields)).tables.into_iter().find(|table| table.name == "alerts").unwrap().rows
+        pool.install(|| run(&fields)).tables().iter().find(|table| table.name == "alerts").unwrap().rows.clone()
     };
     let alone = with(1, "");
     assert_eq!(alone.len(), 3);

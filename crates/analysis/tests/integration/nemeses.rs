@@ -1,5 +1,6 @@
 //! Scripts and triggers inject faults at the right time, into the right victims and with the right strength.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::{Results, Verdict};
 
 use crate::helpers::{assert_same, errors_with, run_with, value};

@@ -14,6 +14,7 @@ use gameday_analysis::scraped_series;
 use gameday_engine::monitor::ScrapedSeries;
 use gameday_spec::Loaded;
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 use crate::support::TempFolder;

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 /// Runs a service with ten replicas, and releases a new version after 30 s.
@@ -61,7 +62,7 @@ fn value(results: &Results, subject: &str, name: &str) -> f64 {
 
 /// The name of each fault and the time of its first injection.
 fn begun(results: &Results) -> Vec<(String, f64)> {
-    let faults = results.tables.iter().find(|table| table.name == "faults").expect("there are faults");
+    let faults = results.tables().iter().find(|table| table.name == "faults").expect("there are faults");
     faults.rows.iter().map(|row| (row[0].clone(), row[2].parse().expect("a time"))).collect()
 }
 
@@ -262,7 +263,7 @@ fn releases_of_the_same_version_get_distinct_names() {
     let release = |at: &str, name: &str| format!(r#"(service: "shop", when: At("{at}"), version: (name: "{name}"))"#);
     let releases = [release("30s", "v2"), release("2min", "v1"), release("4min", "v2")].join(", ");
     let results = run_all("Rolling()", &releases, "", "");
-    let log = results.tables.iter().find(|table| table.name == "releases").expect("there are releases");
+    let log = results.tables().iter().find(|table| table.name == "releases").expect("there are releases");
     let mut names: Vec<&str> = log.rows.iter().map(|row| row[2].as_str()).collect();
     names.dedup();
     assert_eq!(names, ["v2", "v1", "v2 (2)"]);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::{Results, Verdict};
 
 use crate::helpers::run_with;

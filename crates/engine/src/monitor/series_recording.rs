@@ -22,7 +22,6 @@ use crate::measure::Measure;
 
 /// A series as Prometheus has scraped it.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct ScrapedSeries {
     /// The metric name of the series.
     pub metric: String,

@@ -86,7 +86,10 @@ impl Session {
             json!({ "kind": kind.label(), "at": path_of(layout, at), "failed": failed, "rate": rate(count) })
         });
         let loads = scenario.workloads.keys().map(|name| (name, sim.world().load(layout.workload(name))));
-        let journal = metrics::journal(layout, measure).rows;
+        let journal = metrics::journal(layout, measure);
+        let journal = journal[journal.len().saturating_sub(JOURNAL_MAX)..]
+            .iter()
+            .map(|entry| json!([entry.t_s.to_string(), entry.event.label(), entry.subject, entry.details]));
         json!({
             "now": self.present.as_secs_f64(),
             "links": links.collect::<Value>(),
@@ -99,7 +102,7 @@ impl Session {
             "partitions": partitions(layout, measure),
             "strikes": injections(layout, measure),
             "alerts": monitor.as_ref().map(|monitor| monitor.firing()).unwrap_or_default(),
-            "journal": journal[journal.len().saturating_sub(JOURNAL_MAX)..],
+            "journal": journal.collect::<Value>(),
             "halted": sim.is_halted().then(|| run::overload(scenario, sim)),
             "digest": (self.present == self.branch().end()).then(|| format!("{:016x}", Digest::combine([sim.digest()]))),
         })
@@ -249,11 +252,16 @@ fn replica_roles(layout: &Layout<'_>, world: &World, host: &str) -> Vec<&'static
     pods.into_iter().map(role).collect()
 }
 
-/// The partitions that are in force, each with the columns of `partitions.csv`.
+/// The partitions that are in force.
 fn partitions(layout: &Layout<'_>, measure: &Measure) -> Value {
-    let Some(table) = metrics::partitions::table(layout, measure) else { return json!([]) };
-    let rows = table.rows.iter().map(|row| BTreeMap::from_iter(table.columns.iter().map(String::as_str).zip(row)));
-    json!(Vec::from_iter(rows.filter(|row| row["to_s"].is_empty())))
+    let in_force = metrics::partitions::log(layout, measure).into_iter().filter(|partition| partition.to_s.is_none());
+    Value::from_iter(in_force.map(|partition| {
+        json!({
+            "part": partition.part, "other_part": partition.other_part, "description": partition.description,
+            "region": partition.region.unwrap_or_default(),
+            "zone": partition.zone.map(|zone| zone.to_string()).unwrap_or_default(),
+        })
+    }))
 }
 
 /// Counts the requests in flight that have exceeded their latency threshold, by cause.

@@ -62,7 +62,7 @@ pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
     }
     results.checks.extend(loaded.scenario.min_resilience_score.map(|least| check(least, score)));
     let conditions = results.conditions().into_iter().filter(|condition| condition.subject != UNSCORED);
-    results.set_conditions(&conditions.collect::<Vec<_>>());
+    results.conditions = conditions.collect();
     results.scorecard = scores;
 }
 

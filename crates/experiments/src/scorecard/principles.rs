@@ -481,7 +481,7 @@ fn fallback(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 }
 
 fn chaos(trials: &Trials<'_>, run: &Results) -> PrincipleResult {
-    let injections = run.entries("faults", ["fault"]).len();
+    let injections = run.logs.faults.len();
     let is_judged = !run.checks.is_empty() || !trials.scenario.steady_state.is_empty();
     let (name, _) = trials.scenario.workloads.get_index(0).expect("the scenario has a workload");
     let objective = format!("expect=[(slo: \"{name}\", good: \"99%\", within: \"1s\")]");

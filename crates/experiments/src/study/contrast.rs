@@ -19,7 +19,6 @@ const STRATEGIES_MAX: usize = 3;
 
 /// What tells the configurations of a study apart.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Contrast {
     /// The results, followed by the metrics of the strategies that differ, and by the replicas.
     pub results: StudyResults,

@@ -72,7 +72,6 @@ pub fn applicable_with(scenario: &Scenario, inputs: &Inputs, checks: &[Expect]) 
 
 /// The checks and the replications of one variant.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Observed {
     /// The results of the variant's checks.
     pub checks: Vec<Check>,
@@ -182,7 +181,6 @@ impl Observed {
 /// How a check or a kind of harm differs from the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Change {
     /// Compared with the baseline, a check newly fails, or harm is new or has clearly increased.
     Regression,
@@ -198,7 +196,6 @@ pub enum Change {
 /// The results of one check in the baseline and in a variant. A result is `None` if the check could not be evaluated
 /// there.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct CheckChange {
     /// The check's result in the baseline.
     pub baseline: Option<Check>,
@@ -210,7 +207,6 @@ pub struct CheckChange {
 
 /// The mean size per replication of one kind of harm, in the baseline and in a variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct HarmChange {
     /// The metric: a [`Harm::metric`], or the number of unrecovered incidents.
     pub metric: &'static str,

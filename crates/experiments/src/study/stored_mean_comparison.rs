@@ -13,7 +13,6 @@ pub(super) const LEVEL: f64 = crate::paired::Margin::COMPARE.level;
 
 /// The recorded means of a run.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Summary {
     replications: u32,
     digest: u64,

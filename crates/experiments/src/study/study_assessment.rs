@@ -15,7 +15,6 @@ use super::plan::Plan;
 
 /// The assessments of a study's configurations.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct StudyAssessment {
     /// The assessment of each configuration. `None` if an earlier release stored its runs.
     pub points: Vec<Option<Assessment>>,
@@ -29,7 +28,6 @@ pub struct StudyAssessment {
 
 /// The finding that decides the verdict of a study.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Answer {
     /// Every configuration misses a limit or is rejected by its assessment.
     NoneAcceptable,

@@ -42,7 +42,7 @@ fn confirmed(loaded: &Loaded) -> Results {
 }
 
 fn worst(results: &Results) -> Attribution {
-    results.triggers().into_iter().next().expect("the run has an incident")
+    results.triggers.first().cloned().expect("the run has an incident")
 }
 
 /// The descriptions of the events with this role, sorted.
@@ -168,7 +168,7 @@ fn confirmation_blames_only_the_defective_push_among_several() {
 #[test]
 fn triggers_of_blocked_drains_and_redeliveries_are_confirmed() {
     for (name, cause) in [("blocked-drain", "actions[0]"), ("visibility", "workloads.users")] {
-        let all = confirmed(&incident_scenarios::load(name, &["duration=30min"])).triggers();
+        let all = confirmed(&incident_scenarios::load(name, &["duration=30min"])).triggers;
         assert!(!all.is_empty(), "{name}");
         for found in all {
             assert_eq!((found.status, found.events[0].path.as_str()), (Status::Confirmed, cause), "{found:?}");
@@ -287,8 +287,7 @@ fn a_harmless_fault_is_not_confirmed_for_incidents_that_arise_by_chance() {
     let mut incidents = 0;
     for seed in 1..=10 {
         let system = text("\"88/s\"", &format!("{jitter} seed: {seed},")).replace("queue: 10", "queue: 16");
-        for found in
-            confirmed(&parse(&system.replace("Work(\"20ms\")", "Work(Exponential(mean: \"20ms\"))"))).triggers()
+        for found in confirmed(&parse(&system.replace("Work(\"20ms\")", "Work(Exponential(mean: \"20ms\"))"))).triggers
         {
             assert_eq!(found.blamed().count(), 0, "seed {seed}: {found:?}");
             incidents += 1;
@@ -305,7 +304,7 @@ fn an_interrupted_confirmation_leaves_the_inferred_triggers_unchanged() {
         let mut results = inferred.clone();
         let counter = Counter::up_to(limit);
         assert!(!confirm(&loaded.scenario, &loaded.inputs, &mut results, &counter, &counter.stop), "{limit}");
-        assert_eq!(results.triggers(), inferred.triggers());
+        assert_eq!(results.triggers, inferred.triggers);
     }
 }
 
@@ -315,7 +314,7 @@ fn confirmation_reruns_the_replication_that_had_the_incident() {
         r#"faults: [(name: "rare", what: Errors("50%"), target: (service: "store"), when: Random(mean: "10min"))],"#;
     let later = (1..20)
         .map(|seed| shop(&format!("{rare} replications: 4, seed: {seed},")))
-        .find(|loaded| simulate(loaded).triggers().first().is_some_and(|found| found.replication > 0));
+        .find(|loaded| simulate(loaded).triggers.first().is_some_and(|found| found.replication > 0));
     let results = confirmed(&later.expect("the first replication of some seed has no incident"));
     assert_causes(&results, Status::Confirmed, &["fault rare"], "fault rare (confirmed)");
 }
@@ -336,7 +335,7 @@ fn a_harmless_event_in_a_generated_scenario_is_never_confirmed_as_the_trigger() 
     let is_blamed = |seed: &u64| {
         let case = Case::generate(*seed);
         let decoy = decoy(&case);
-        let all = confirmed(&case.load(&case.harmed)).triggers();
+        let all = confirmed(&case.load(&case.harmed)).triggers;
         eprintln!("seed {seed}: {}: {:?}", case.change, all.iter().map(|found| found.status).collect::<Vec<_>>());
         let blames = |found: &&Attribution| found.blamed().any(|event| event.path == decoy);
         all.iter().find(blames).inspect(|found| eprintln!("{found:?}")).is_some()

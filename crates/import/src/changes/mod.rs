@@ -35,7 +35,6 @@ use crate::{File, ImportError, Location, Omission, System, stages};
 
 /// A field or a line that differs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Change {
     /// The position of the change in the new version or, for a removal, in the old version.
     #[serde(flatten)]
@@ -88,7 +87,6 @@ impl Change {
 /// What happened to a field or a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Action {
     /// Only the new version has the field or line.
     Added,

@@ -25,7 +25,6 @@ pub(crate) const MAY_EXIST: &str = "is not in the files; import it if it exists"
 
 /// A field of the input that the scenario does not model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Omission {
     /// Where the field is.
     #[serde(flatten)]

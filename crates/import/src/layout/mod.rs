@@ -70,7 +70,6 @@ pub const IS_TEMPLATE: &str = "it is a template; render it and import the output
 
 /// Something to import.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Input {
     /// A file or folder.
     Path(PathBuf),
@@ -80,7 +79,6 @@ pub enum Input {
 
 /// What to import, and how.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Request {
     /// The files and folders. All of them become one system.
     pub inputs: Vec<Input>,
@@ -142,7 +140,6 @@ impl Request {
 
 /// The project that was imported from a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Deployment {
     /// How the project is deployed, such as `Helm` or `Compose`.
     pub format: &'static str,
@@ -154,7 +151,6 @@ pub struct Deployment {
 
 /// A project that was found, but not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Alternative {
     /// How the project is deployed, such as `Helm` or `Compose`.
     pub format: &'static str,
@@ -167,7 +163,6 @@ pub struct Alternative {
 /// Why a file was not imported, most serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum SkipKind {
     /// A chart or overlay that could not be rendered, or only in part.
     NotRendered,
@@ -190,7 +185,6 @@ impl SkipKind {
 
 /// A file, folder or object that was not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Skipped {
     /// The path of the file or folder.
     pub file: String,
@@ -210,7 +204,6 @@ impl Skipped {
 
 /// A text that Helm or Kustomize produced.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Rendering {
     /// The file name used for the rendered text in source locations.
     pub name: String,

@@ -12,7 +12,6 @@ use crate::{Draft, System, Workload};
 
 /// A service of the scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ServiceSummary {
     /// The service's name.
     pub name: String,
@@ -24,7 +23,6 @@ pub struct ServiceSummary {
 
 /// A database, cache or message broker of the scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct StoreSummary {
     /// The name of the store's service.
     pub name: String,
@@ -36,7 +34,6 @@ pub struct StoreSummary {
 
 /// A dependency of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct CallSummary {
     /// The calling service.
     pub from: String,
@@ -48,7 +45,6 @@ pub struct CallSummary {
 
 /// A source of traffic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct EntryPoint {
     /// The traffic source's name under `workloads` in the scenario.
     pub name: String,

@@ -13,7 +13,6 @@ use crate::{Draft, Note, Omission, Origin};
 
 /// A position in the user's files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Position {
     /// The file. For the output of Helm or Kustomize, this is the source template, resource or patch, if it is known.
     pub file: String,
@@ -50,10 +49,8 @@ impl fmt::Display for Position {
 /// An [`Origin`] whose position refers to the user's files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum ValueOrigin {
     /// A file states the value.
-    #[non_exhaustive]
     File {
         /// A tag for JSON output, which is always `file`.
         kind: &'static str,
@@ -67,7 +64,6 @@ pub enum ValueOrigin {
 
 /// One setting of the generated scenario, with its path and origins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Value {
     /// The value's path, in the syntax of `--set`.
     pub path: String,
@@ -83,7 +79,6 @@ pub struct Value {
 
 /// A field of the input that the scenario does not model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LeftOut {
     /// Where the field is.
     #[serde(flatten)]
@@ -104,7 +99,6 @@ pub struct LeftOut {
 
 /// A file, folder or object that was not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SkippedFile {
     /// The file, and the line of the error if there is one.
     #[serde(flatten)]
@@ -117,7 +111,6 @@ pub struct SkippedFile {
 
 /// The full report of an import.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Summary {
     /// The files that the user named.
     pub files: Vec<String>,

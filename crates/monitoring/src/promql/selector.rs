@@ -68,7 +68,6 @@ fn is_name(matcher: &Matcher) -> bool {
 
 /// Why no series can ever match a [`Selector`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NoSeries {
     /// The metric is not simulated.
     Metric,

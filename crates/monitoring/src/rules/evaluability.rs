@@ -24,7 +24,6 @@ pub type Exported<'a> = &'a dyn Fn(&Selector) -> Option<String>;
 
 /// Whether the simulation has the data to evaluate an alerting rule fully, partly or not at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Evaluability {
     /// The rule has all the data that could make it fire.
     Full,
@@ -51,7 +50,6 @@ impl Evaluability {
 
 /// An alerting rule or anomaly detector, and how far it can be evaluated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Status {
     /// The name of the alert. Several rules can share a name.
     pub name: String,

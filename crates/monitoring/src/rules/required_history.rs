@@ -16,7 +16,6 @@ const MILLIS_MAX: i64 = 100 * 365 * 86_400_000;
 
 /// How much past data a rule reads. This matters because a run has no samples from before its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct History {
     /// The longest time that the rule looks back, including ranges, offsets and the recording rules that it reads.
     pub lookback: SimDuration,

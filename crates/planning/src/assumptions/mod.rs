@@ -41,7 +41,6 @@ pub struct Assumptions {
 
 /// The result of applying an assumptions file to a scenario.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Assumed {
     /// The text of the scenario.
     pub text: String,

@@ -58,7 +58,6 @@ const DEFAULT_CAP: u32 = 90;
 
 /// The old and the new version of a system, and the settings of their review.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Proposal {
     /// The old version.
     pub base: Side,

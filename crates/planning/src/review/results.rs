@@ -6,7 +6,6 @@ use serde::Serialize;
 
 /// How the new version of a system compares with the old one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Review {
     /// The review's overall result: a regression, no regression, or inconclusive.
     pub verdict: Verdict,
@@ -41,7 +40,6 @@ pub struct Review {
 
 /// A deployment whose two versions were compared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ReviewedTarget {
     /// The name of the target, such as `production/web`.
     pub name: String,
@@ -53,7 +51,6 @@ pub struct ReviewedTarget {
 
 /// A file that differs between the versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ChangedFile {
     /// The path of the file.
     pub file: String,
@@ -67,7 +64,6 @@ pub struct ChangedFile {
 /// What a review has done with a changed file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FileStatus {
     /// The file is part of a target.
     Read,
@@ -93,7 +89,6 @@ impl ChangedFile {
 /// The conclusion of a review.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Verdict {
     /// The new version does worse in a fault drill, or its configuration has a new mistake.
     Regression,
@@ -107,7 +102,6 @@ pub enum Verdict {
 /// What a review has found out about one change. A change that fits several classes gets the last of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Class {
     /// The review says nothing about the change.
     NotAssessed,
@@ -123,7 +117,6 @@ pub enum Class {
 
 /// A configuration change, and what the review has found out about it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct ReviewedChange {
     /// The change to the configuration.
     #[serde(flatten)]
@@ -159,7 +152,6 @@ impl ReviewedChange {
 
 /// A mistake that is likely to cause an outage, or a file that can no longer be read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Mistake {
     /// The file and line of the mistake, if known.
     pub position: Option<Position>,
@@ -179,7 +171,6 @@ impl Mistake {
 
 /// Identifies a fault drill by its kind and its target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct DrillName {
     /// The kind of fault drill, such as "zone loss".
     pub drill: &'static str,
@@ -192,7 +183,6 @@ pub struct DrillName {
 
 /// A harm metric that differs between the old and new versions in one fault drill.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Finding {
     /// The fault drill in which the difference appeared.
     #[serde(flatten)]
@@ -229,7 +219,6 @@ pub struct Finding {
 /// How the new version compares with the old one in a harm metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Effect {
     /// The new version is significantly worse.
     Worse,
@@ -246,7 +235,6 @@ pub enum Effect {
 /// The experiment that shows a change to be responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Confirmation {
     /// Reverting only this change removes at least a quarter of the difference.
     Reverting,
@@ -257,7 +245,6 @@ pub enum Confirmation {
 
 /// The mean resources that the pods of a system use.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Resources {
     /// Running replicas.
     pub replicas: f64,
@@ -280,7 +267,6 @@ impl Resources {
 
 /// The sensitivity of the verdict to guessed input values, found by testing the range of each kind of value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct GuessReport {
     /// The number of lines that are marked as guesses.
     pub count: usize,
@@ -292,7 +278,6 @@ pub struct GuessReport {
 
 /// A kind of guessed value that makes a regression appear or disappear within its range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct DecisiveGuess {
     /// The kind of guess, such as "start-up times".
     pub guess: &'static str,

@@ -19,7 +19,6 @@ pub(super) const UNREADABLE: &str = "error";
 
 /// The input for the old or the new version in a review.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Side {
     /// A scenario, and the folder of its data files.
     Scenario(Source, PathBuf),

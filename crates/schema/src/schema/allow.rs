@@ -6,7 +6,6 @@ use sim_core::harm::Harm;
 
 /// A result that does not prevent a pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Allowance {
     /// An unrecovered incident of one kind of harm, such as "degraded_responses", or of one subject, such as
     /// "orders.backlog".

@@ -8,7 +8,6 @@ use sim_core::Rate;
 /// The result of calibration against a recording of the real system, as `gameday import` writes it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Calibration {
     /// Whether the scenario reproduces the recording. Default: Unvalidated.
     pub verdict: CalibrationVerdict,
@@ -26,7 +25,6 @@ pub struct Calibration {
 
 /// Whether a scenario reproduces its recording.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum CalibrationVerdict {
     /// The simulation agrees with the recording.
     Matches,
@@ -40,7 +38,6 @@ pub enum CalibrationVerdict {
 /// A limit of the real system that a recording does not show.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CalibrationUnknown {
     /// The service or component that has the limit.
     pub about: String,

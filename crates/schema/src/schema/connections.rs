@@ -8,7 +8,6 @@ use crate::text::key;
 
 /// The connection settings of one caller for one service.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct ConnectionUse<'a> {
     /// The path of the connection settings in the scenario, in the syntax of `--set`.
     pub path: String,

@@ -28,7 +28,6 @@ const THREADS_DEFAULT: u32 = 2;
 /// only main containers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PodContainer {
     /// Name of the container in metrics, fault targets and HPA metrics. Upstream: Kubernetes `name`.
     pub name: String,

@@ -10,7 +10,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// A part of the real system that the scenario leaves out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Gap {
     /// What is left out.
     pub what: String,
@@ -27,7 +26,6 @@ pub struct Gap {
 
 /// An event that exposes a gap of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Exposure {
     /// A fault or an operator action can affect the service, or one of its pods is restarted or replaced.
     Fault,

@@ -39,7 +39,6 @@ impl Default for Region {
 /// A pod that exists when the run begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RunningPod {
     /// The name of the pod's node. Default: the scheduler chooses one.
     pub node: Option<String>,

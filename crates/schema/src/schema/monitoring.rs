@@ -95,7 +95,6 @@ impl Monitoring {
 
 /// Where the plain `http_*` metrics of a service are measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum HttpMetrics {
     /// In a proxy in front of the service, which counts a 5xx status if no process responds. The report says when an
     /// alert fired only because of such requests.

@@ -14,7 +14,6 @@ use crate::text::{Code, Problem, key};
 
 /// Describes a pool or lock from which one request holds several connections or permits at once, which can deadlock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NestedUse {
     /// The most connections or permits that one request holds at once.
     pub depth: u64,

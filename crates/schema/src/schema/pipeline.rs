@@ -48,7 +48,6 @@ pub struct Team {
 /// Limitations: only defects are reworked. A change whose run fails on a flaky job waits for the next push.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Rework {
     /// The time from finding the defect until the correction is pushed, at least 1s.
     pub takes: Distribution,

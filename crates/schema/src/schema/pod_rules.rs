@@ -11,7 +11,6 @@ use super::{Pod, Scenario, Service};
 
 /// What creates and replaces the pods of a service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum PodOwner {
     /// A Deployment or a StatefulSet, which keeps `replicas` pods.
     #[default]
@@ -26,7 +25,6 @@ pub enum PodOwner {
 /// A ResourceQuota: limits on the totals of some services' pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Quota {
     /// The services whose pods count. Default: all.
     pub services: Vec<String>,
@@ -45,7 +43,6 @@ pub struct Quota {
 /// The resources that a container runtime needs for each pod.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Overhead {
     /// CPU, in cores. Default: 0.
     pub cpu: Cores,

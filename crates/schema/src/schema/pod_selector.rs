@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// conditions must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PodSelector {
     /// Labels that the pods have. Default: none. Upstream: Kubernetes `spec.selector.matchLabels`.
     pub labels: Labels,

@@ -10,7 +10,6 @@ use super::PodSelector;
 /// alert rules select the service as they do in production, and they identify the service in telemetry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ServiceMetadata {
     /// The `namespace` label. Default: default. Upstream: Kubernetes `metadata.namespace`.
     pub namespace: Option<String>,
@@ -40,7 +39,6 @@ pub struct ServiceMetadata {
 
 /// The kind of a Kubernetes workload, which decides the kube-state-metrics series that describe it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ControllerKind {
     /// A Deployment, with `kube_deployment_*` and `kube_replicaset_*` series.
     Deployment,
@@ -68,7 +66,6 @@ impl ControllerKind {
 /// then `rename`, then `labels`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SeriesMapping {
     /// The simulated metric. Name a histogram without `_bucket`, `_sum` or `_count`. Default: all metrics.
     pub metric: Option<String>,

@@ -13,7 +13,6 @@ use super::{Group, Service};
 /// Which replicas a service's load balancer uses, and how it treats replicas that start or stop.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Routing {
     /// Same-zone routing: calls prefer replicas near the caller, and `balancer` chooses among those. Default: none.
     /// Upstream: Kubernetes `trafficDistribution`, Istio `localityLbSetting`.

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// The kind of software that a service is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ServiceRole {
     /// It forwards requests, so its access log describes the services behind it.
     Proxy,

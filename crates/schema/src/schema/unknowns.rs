@@ -7,7 +7,6 @@ use sim_core::SimDuration;
 /// A property of the real system of which only a range is known.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Unknown {
     /// What varies, and how far.
     pub range: UnknownRange,
@@ -29,7 +28,6 @@ impl Unknown {
 /// What an unknown varies, and the ends of its range.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum UnknownRange {
     /// One setting of the composed scenario, as in `Setting(path: "services.web.pod.startup", best: "5s", worst: "2min")`.
     /// It is settled if `--set` or a command gives that setting a value.

@@ -36,7 +36,6 @@ const UPSTREAM: &str = "Upstream: ";
 
 /// A struct or an enum.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Definition {
     /// The name in the schema, which is unique.
     pub key: String,
@@ -56,7 +55,6 @@ pub struct Definition {
 
 /// A doc comment, split into its main text and its "Upstream:" sentence.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Description {
     /// The text without the "Upstream:" sentence.
     pub text: String,
@@ -66,7 +64,6 @@ pub struct Description {
 
 /// A field of a struct or of a variant.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Field {
     /// The name used in a file.
     pub name: String,
@@ -80,7 +77,6 @@ pub struct Field {
 
 /// A variant of an enum.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Variant {
     /// The name used in a file.
     pub name: String,
@@ -96,7 +92,6 @@ pub struct Variant {
 
 /// A segment of a displayed type name. For example, `list of Call` consists of `list of` and `Call`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct TypePart {
     /// The segment's displayed text.
     pub text: String,

@@ -29,7 +29,6 @@ const VARIANT_ALIASES: &[(&str, &str)] = &[("cordon", "Drain")];
 
 /// The search results under one `gameday list` heading or type.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Group {
     /// The name of the `gameday list` heading or type, with a qualifier if several types have that name.
     pub title: String,

@@ -52,7 +52,6 @@ struct Metric {
 
 /// The kind of series within a metric: a plain value, or a histogram's `_bucket`, `_sum` or `_count`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Part {
     /// The value of a gauge or counter.
     Value,
@@ -153,7 +152,6 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
 
 /// A section of the metrics reference documentation, listing the metrics of one exporter.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Section {
     /// The section's heading.
     pub title: &'static str,

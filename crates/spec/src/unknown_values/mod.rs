@@ -113,7 +113,6 @@ fn apply(range: &UnknownRange, value: &str, scenario: &mut Scenario) -> Result<(
                 scale_times(scenario, Some(to), 1.0 / times, true)?;
             }
         }
-        other => unreachable!("{other:?} cannot be applied"),
     }
     Ok(())
 }

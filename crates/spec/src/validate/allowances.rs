@@ -26,7 +26,6 @@ impl Check<'_> {
                         self.unknown(&path, "fault or action", name, titles.iter().map(String::as_str));
                     }
                 }
-                other => unreachable!("{other:?} has no validation"),
             }
         }
     }

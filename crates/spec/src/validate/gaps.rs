@@ -13,7 +13,6 @@ use crate::text::{Code, Problem};
 
 /// A gap of a scenario.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct KnownGap {
     /// Where the gap is, what is missing and what to add.
     pub problem: Problem,
@@ -83,7 +82,6 @@ fn schedules(layout: &Layout<'_>, event: Exposure, service: Option<&str>) -> boo
                 spec.target.component.is_some() || callees.iter().any(|callee| can_affect(scenario, &spec, callee))
             })
         }
-        (other, _) => unreachable!("no events are known to cause {other:?}"),
     }
 }
 

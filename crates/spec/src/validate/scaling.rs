@@ -47,7 +47,6 @@ impl Check<'_> {
             (CountedMessages::Undelivered, _) => Some("the backlog of a `Queue`"),
             (CountedMessages::UpToPartitions, Some(broker)) if broker.partitions.is_some() && average.is_some() => None,
             (CountedMessages::UpToPartitions, _) => Some("the lag of a `Stream`, and a target in `average`"),
-            (other, _) => unreachable!("{other:?} has no validation"),
         };
         if let Some(lacks) = lacks {
             self.invalid(&format!("{path}.counts"), format!("`{:?}` requires {lacks}", source.counts));

@@ -50,7 +50,6 @@ impl Check<'_> {
                     Some((if low == SimDuration::ZERO { high } else { low }.as_secs_f64(), high.as_secs_f64()))
                 }
                 UnknownRange::Setting { .. } => None,
-                ref other => unreachable!("{other:?} has no validation"),
             };
             if ends.is_some_and(|(low, high)| !(low > 0.0 && low <= high && high <= HIGH_MAX)) {
                 self.invalid(&path, format!("`low` must be above 0, and `high` must be from `low` to {HIGH_MAX}"));

@@ -5,7 +5,6 @@
 
 /// How a platform writes paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Syntax {
     /// Linux and macOS, where a backslash or a colon is part of a name.
     Posix,

@@ -73,7 +73,6 @@ struct File {
 
 /// The CPU usage of a service.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct CpuUsage {
     /// The service.
     pub service: ServiceName,

@@ -55,7 +55,6 @@ pub struct Traces {
 
 /// The share of all traces that a sampler kept, with the evidence for it.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct SamplingRatio {
     /// The fraction of traces that the sampler kept, from 0 to 1.
     pub ratio: f64,

@@ -2,7 +2,6 @@
 
 /// A span of a distributed trace. Its strings are stored in shared process and operation tables, to keep it small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Span {
     /// A hash of the trace ID.
     pub trace: u64,
@@ -43,7 +42,6 @@ pub struct Link {
 
 /// How a span ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Status {
     /// The span succeeded, or got a client error such as HTTP 404 or gRPC `NOT_FOUND`.
     Ok,
@@ -57,7 +55,6 @@ pub enum Status {
 
 /// The relation of a span to its parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Relation {
     /// The parent span may wait for this span to end.
     ChildOf,
@@ -67,7 +64,6 @@ pub enum Relation {
 
 /// The process that reported a span. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Process {
     /// `service.name`, unchanged.
     pub service: String,
@@ -84,7 +80,6 @@ pub struct Process {
 
 /// The name, protocol and callee that all spans of the same operation share. Unknown fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub struct Operation {
     /// The span kind.
     pub kind: Kind,
@@ -122,7 +117,6 @@ pub enum Kind {
 
 /// The protocol of an operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Protocol {
     /// No span attribute identifies the protocol.
     #[default]
@@ -174,7 +168,6 @@ pub enum StoreKind {
 
 /// What a database span does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum DatabaseAction {
     /// A query or command that changes nothing, or an unknown one.
     Read,
@@ -192,7 +185,6 @@ pub enum DatabaseAction {
 
 /// What a messaging span does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum MessageAction {
     /// Creates or sends messages.
     Send,

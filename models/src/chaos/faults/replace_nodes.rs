@@ -23,7 +23,6 @@ const POLL: SimDuration = SimDuration::from_secs(1);
 /// Cluster upgrade: replaces the target nodes a few at a time. A new node joins before an old one is drained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReplaceNodes {
     /// The number of nodes that are replaced at the same time. Default: 1. Upstream: GKE `maxSurge`.
     pub surge: u32,

@@ -13,7 +13,6 @@ use crate::world::World;
 /// whatever their disruption budgets say.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct TaintNodes {
     /// The key of the taint.
     pub key: String,

@@ -20,21 +20,18 @@ use crate::world::World;
 /// `ForceDeletePods`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct OutOfService {}
 
 /// Deletes the Node objects of the target nodes that are down, as with `kubectl delete node`. The nodes and their pods
 /// are permanently removed 40s to 60s later. Volumes stay attached for another 6 minutes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DeleteNodes {}
 
 /// Removes the target pods that are not ready or whose node is down, as with `kubectl delete pod --force`. Volumes on
 /// lost nodes stay attached for another 6 minutes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ForceDeletePods {}
 
 impl Settings for OutOfService {

@@ -16,7 +16,6 @@ const DAY: u64 = 24 * HOUR;
 /// A day of the week. Monday to Friday are working days.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[expect(missing_docs, reason = "weekdays are self-explanatory")]
 pub enum Day {
     #[default]
     Monday,

@@ -26,7 +26,6 @@ use super::log_replication::Position;
 /// that it cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub enum Persistence {
     /// Nothing: the replica restarts empty, even after a graceful shutdown. Upstream: Redis `save ""`.
     Off,

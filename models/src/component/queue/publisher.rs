@@ -25,7 +25,6 @@ use crate::component::{AccessContext, Admission, Env, Kind, Reading};
 /// Limitations: a buffer uses no memory, and is not flushed at shutdown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Publisher {
     /// Maximum time that a request waits for the broker. Then it fails, or leaves its message in the `buffer`.
     /// With 0s and a `buffer`, it does not wait. Default: about 15min, or 2min for a stream with a `host`.

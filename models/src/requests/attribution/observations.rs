@@ -20,7 +20,6 @@ const MECHANISM_EVERY: SimDuration = SimDuration::from_secs(1);
 
 /// A mechanism that can harm requests, and that neither a call's own cause nor a metric reveals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Mechanism {
     /// A query of a database queues behind a migration, which waits for a transaction of the service `holder`.
     LockQueue { database: ComponentId, holder: ServiceId },
@@ -100,7 +99,6 @@ pub enum Mechanism {
 
 /// The place at which a response became degraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum DegradedAt {
     /// A call from this site failed, and its caller used another target or a default.
     Fallback(SiteId),
@@ -113,7 +111,6 @@ pub type DegradedResponse = (DegradedAt, Option<WorkloadId>);
 
 /// How far the connected followers of a database are behind their leaders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReplicationLag {
     /// The age of the oldest write that a follower has not applied.
     pub age: SimDuration,
@@ -123,7 +120,6 @@ pub struct ReplicationLag {
 
 /// The eviction of a pod to make room for one with a higher priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Preemption {
     /// When the scheduler chose the victim.
     pub at: Time,

@@ -18,7 +18,6 @@ const IDLE: u64 = 10;
 
 /// The numbers of a service's replicas that are in each abnormal state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReplicaStates {
     /// Pods that wait for a node.
     pub pending: u32,
@@ -43,7 +42,6 @@ pub struct ReplicaStates {
 
 /// A database replica that declined to become the primary, because it lags by more than the limit for a failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeclinedFailover {
     /// When the replica won the leader lock and declined it.
     pub at: Time,

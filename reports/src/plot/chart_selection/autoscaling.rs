@@ -3,6 +3,7 @@
 //! For example, if a fully used replica completes 50 calls per second, then 600 offered calls per second are a demand
 //! of 12 replicas. With 10 ready, the shortfall is 2. With 15 ready, 3 are idle.
 
+use sim_core::logs::PodHolder;
 use sim_core::order::Order;
 use sim_core::results::Group;
 
@@ -80,8 +81,10 @@ impl Chooser<'_> {
     fn autoscaling_of(&self, service: &str) -> Option<Chart> {
         let steps = self.steps_of(service)?;
         let each = throughput(&steps)?;
-        let history = pod_states::histories(self.results, "service").into_iter().find(|own| own.name == service);
-        let starting = |t_s| history.as_ref().and_then(|own| own.at(t_s)).map_or(0.0, |own| f64::from(own.unready()));
+        let history =
+            pod_states::histories(self.results, PodHolder::Service).into_iter().find(|own| own.name == service);
+        let starting =
+            |t_s| history.as_ref().and_then(|own| own.at(t_s)).map_or(0.0, |own| f64::from(own.pods.unready));
         let demand = |step: &Step| step.offered / each;
         let line = |label: &str, color, style, value: &dyn Fn(&Step) -> f64| Line {
             subject: Some(("service".to_owned(), service.to_owned())),

@@ -7,6 +7,7 @@ mod collapse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use collapse::{Collapsed, Content, Group, Node};
+use sim_core::logs::Health;
 use sim_core::metric;
 
 use super::Chooser;
@@ -53,9 +54,9 @@ impl<'a> Chooser<'a> {
 
     /// The nodes and edges of the whole graph.
     fn calls(&self) -> (Vec<Node<'a>>, Vec<GraphEdge>) {
-        let health = self.results.entries("health", ["kind", "subject", "state"]);
-        let unhealthy: BTreeSet<Subject<'_>> =
-            health.into_iter().filter(|[.., state]| *state != "up").map(|[kind, name, _]| (kind, name)).collect();
+        let logs = &self.results.logs;
+        let unhealthy = logs.health.iter().filter(|period| period.state != Health::Up);
+        let unhealthy: BTreeSet<Subject<'_>> = unhealthy.map(|period| (period.kind, period.subject.as_str())).collect();
         let mut nodes: Vec<Node<'a>> = Vec::new();
         let mut indices = BTreeMap::new();
         let mut index = |subject: Subject<'a>| {
@@ -68,18 +69,16 @@ impl<'a> Chooser<'a> {
                 nodes.len() - 1
             })
         };
-        let calls =
-            self.results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
         let mut edges = Vec::new();
-        for &[kind, caller, callee, rate, failed] in &calls {
-            let from = index((kind, caller));
-            let to = index(("service", callee));
-            edges.push(GraphEdge { from, to, rate: rate.parse().ok(), failed: failed.parse().ok(), is_marked: false });
+        for edge in &logs.call_graph {
+            let from = index((edge.caller_kind, &edge.caller));
+            let to = index(("service", &edge.callee));
+            edges.push(GraphEdge { from, to, rate: edge.calls_per_s, failed: edge.failed_pct, is_marked: false });
         }
-        for [service, component] in self.results.entries("component_uses", ["service", "component"]) {
-            if !calls.is_empty() {
-                let from = index(("service", service));
-                let to = index(("component", component));
+        for used in &logs.component_uses {
+            if !logs.call_graph.is_empty() {
+                let from = index(("service", &used.service));
+                let to = index(("component", &used.component));
                 edges.push(GraphEdge { from, to, ..GraphEdge::default() });
             }
         }

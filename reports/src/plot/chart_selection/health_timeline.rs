@@ -1,8 +1,10 @@
 //! Builds the health timeline, which shows when each service or other entity was up, degraded or down.
 
+use sim_core::logs::{Health, HealthPeriod};
+
 use super::Chooser;
-use crate::metrics_by_subject::subject_ranking::{HealthPeriod, Subject, counted};
-use crate::plot::chart::{Caption, Chart, Health, HealthChart, HealthRow, Period};
+use crate::metrics_by_subject::subject_ranking::{Subject, counted};
+use crate::plot::chart::{Caption, Chart, HealthChart, HealthRow, Period};
 use crate::plot::display_names;
 use crate::summary::sample;
 
@@ -14,7 +16,7 @@ impl Chooser<'_> {
     /// healthy rows are replaced by a count.
     pub(super) fn health_timeline(&self) -> Option<Chart> {
         let subjects = self.ranking.health();
-        let mut rows = subjects.iter().map(|periods| self.health_row(periods)).collect::<Option<Vec<HealthRow>>>()?;
+        let mut rows = Vec::from_iter(subjects.iter().map(|periods| self.health_row(periods)));
         let all = rows.len();
         let is_unhealthy = |row: &HealthRow| row.periods.iter().any(|period| period.health != Health::Up);
         if !rows.iter().any(is_unhealthy) {
@@ -42,16 +44,18 @@ impl Chooser<'_> {
         Some(Chart::Health(HealthChart { caption, rows, from_s, to_s }))
     }
 
-    fn health_row(&self, periods: &[HealthPeriod<'_>]) -> Option<HealthRow> {
-        let period = |&[_, _, state, from, to, evidence]: &HealthPeriod<'_>| {
-            let health = Health::ALL.into_iter().find(|health| health.label() == state)?;
-            Some(Period { health, from_s: from.parse().ok()?, to_s: to.parse().ok()?, evidence: evidence.to_owned() })
+    fn health_row(&self, periods: &[HealthPeriod]) -> HealthRow {
+        let period = |own: &HealthPeriod| Period {
+            health: own.state,
+            from_s: own.from_s,
+            to_s: own.to_s,
+            evidence: own.evidence.clone(),
         };
-        let &[kind, subject, ..] = periods.first()?;
-        Some(HealthRow {
-            key: (kind.to_owned(), subject.to_owned()),
+        let HealthPeriod { kind, subject, .. } = &periods[0];
+        HealthRow {
+            key: ((*kind).to_owned(), subject.clone()),
             name: if subject.is_empty() { display_names::ALL_REQUESTS.to_owned() } else { self.label((kind, subject)) },
-            periods: periods.iter().map(period).collect::<Option<_>>()?,
-        })
+            periods: periods.iter().map(period).collect(),
+        }
     }
 }

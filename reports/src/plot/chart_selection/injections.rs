@@ -1,5 +1,6 @@
 //! Builds the chart of injected faults: the victims of each, when it was detected, when it was repaired, and its harm.
 
+use sim_core::logs::Injection;
 use sim_core::order::Order;
 
 use super::Chooser;
@@ -15,59 +16,34 @@ const LANES_MAX: usize = 20;
 /// The height of a lane, in pixels.
 const HEIGHT: f64 = 20.0;
 
-/// A row of the table `faults`.
-struct Injection<'a> {
-    fault: &'a str,
-    victims: &'a str,
-    period: (f64, f64),
-    /// The seconds from the start until the fault was detected, and until the system had recovered.
-    detect_s: Option<f64>,
-    recover_s: Option<f64>,
-    /// The percentage of good requests during the fault.
-    good: Option<f64>,
-    /// The number of bad requests during the fault. Results of earlier releases lack it.
-    bad: Option<u64>,
-}
+/// The lane of an injection, in a run that ends at `end_s`.
+fn lane(injection: &Injection, end_s: f64) -> Lane {
+    let Injection { fault, hit, begun_s, ended_s, detect_s, recover_s, bad_during, .. } = injection;
+    let mut spans = vec![Span::new((*begun_s, ended_s.unwrap_or(end_s)), (0.0, 1.0), FAULT_BAR)];
+    let detected = begun_s + detect_s.unwrap_or(0.0);
+    spans.extend(detect_s.map(|_| Span::new((*begun_s, detected), (0.2, 0.8), VERMILION)));
+    spans.extend(recover_s.map(|after| Span::new((detected, begun_s + after), (0.2, 0.8), SKY)));
 
-impl Injection<'_> {
-    fn lane(&self) -> Lane {
-        let begun = self.period.0;
-        let mut spans = vec![Span::new(self.period, (0.0, 1.0), FAULT_BAR)];
-        let detected = begun + self.detect_s.unwrap_or(0.0);
-        spans.extend(self.detect_s.map(|_| Span::new((begun, detected), (0.2, 0.8), VERMILION)));
-        spans.extend(self.recover_s.map(|after| Span::new((detected, begun + after), (0.2, 0.8), SKY)));
-        let after = |label: &str, seconds: f64| format!("{label} {}", format::measured_duration(seconds));
-        let facts = [
-            Some(self.detect_s.map_or("not detected".to_owned(), |seconds| after("detected", seconds))),
-            self.recover_s.map(|seconds| after("recovered", seconds)),
-            self.bad
-                .map(|bad| format::count(bad as f64))
-                .or(self.good.map(|good| format::percent(100.0 - good)))
-                .map(|amount| format!("{amount} bad")),
-        ];
-        let name =
-            if self.victims.is_empty() { self.fault.to_owned() } else { format!("{}: {}", self.fault, self.victims) };
-        Lane { name, note: Vec::from_iter(facts.into_iter().flatten()).join(", "), height: HEIGHT, spans }
-    }
+    let after = |label: &str, seconds: f64| format!("{label} {}", format::measured_duration(seconds));
+    let facts = [
+        Some(detect_s.map_or("not detected".to_owned(), |seconds| after("detected", seconds))),
+        recover_s.map(|seconds| after("recovered", seconds)),
+        Some(format!("{} bad", format::count(*bad_during as f64))),
+    ];
+    let name = if hit.is_empty() { fault.clone() } else { format!("{fault}: {hit}") };
+    Lane { name, note: Vec::from_iter(facts.into_iter().flatten()).join(", "), height: HEIGHT, spans }
 }
 
 impl Chooser<'_> {
     /// The chart of the injections, if there are any.
     pub(super) fn injections(&self) -> Option<Chart> {
-        let columns = ["fault", "hit", "begun_s", "ended_s", "detect_s", "recover_s", "good_during_pct"];
-        let mut counts = self.results.entries("faults", ["bad_during"]).into_iter();
-        let mut all = Vec::new();
-        for [fault, victims, numbers @ ..] in self.results.entries("faults", columns) {
-            let [begun, ended, detect_s, recover_s, good] = numbers.map(|text| text.parse::<f64>().ok());
-            let period = (begun?, ended.unwrap_or(self.results.simulated_seconds));
-            let bad = counts.next().and_then(|[count]| count.parse().ok());
-            all.push(Injection { fault, victims, period, detect_s, recover_s, good, bad });
-        }
+        let mut all = Vec::from_iter(&self.results.logs.faults);
         let count = Some(all.len()).filter(|count| *count > 0)?;
-        all.order_by(|a, b| b.bad.cmp(&a.bad).then(a.good.unwrap_or(100.0).total_cmp(&b.good.unwrap_or(100.0))));
+        let good = |injection: &Injection| injection.good_during_pct.unwrap_or(100.0);
+        all.order_by(|a, b| b.bad_during.cmp(&a.bad_during).then(good(a).total_cmp(&good(b))));
         all.truncate(LANES_MAX);
-        all.order_by(|a, b| a.period.0.total_cmp(&b.period.0));
-        let lanes = Vec::from_iter(all.iter().map(Injection::lane));
+        all.order_by(|a, b| a.begun_s.total_cmp(&b.begun_s));
+        let lanes = Vec::from_iter(all.iter().map(|injection| lane(injection, self.results.simulated_seconds)));
         let mut note =
             "bad: requests that failed or were slow during a fault, or in the minute after a kill".to_owned();
         if count > LANES_MAX {

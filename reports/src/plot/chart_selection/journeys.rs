@@ -31,9 +31,10 @@ impl Chooser<'_> {
     }
 
     fn funnel(&self, workload: &str) -> Chart {
-        let steps = self.results.entries("funnel", ["workload", "step"]).into_iter().filter(|row| row[0] == workload);
-        let stages =
-            steps.map(|[_, step]| (step, format!("steps.{step}.reached"))).chain([("completed", COMPLETED.to_owned())]);
+        let steps = self.results.logs.funnel.iter().filter(|row| row.workload == workload);
+        let stages = steps
+            .map(|row| (row.step.as_str(), format!("steps.{}.reached", row.step)))
+            .chain([("completed", COMPLETED.to_owned())]);
 
         let mut bars = Vec::new();
         for (label, metric) in stages {

@@ -3,6 +3,7 @@
 //! A lane shows counts and not single pods, so the chart has the same size for ten pods and for ten thousand.
 
 use plotters::style::RGBColor;
+use sim_core::logs::{NodeState, PodHolder, PodSample};
 use sim_core::order::Order;
 
 use super::Chooser;
@@ -11,7 +12,7 @@ use crate::metrics_by_subject::subject_ranking::counted;
 use crate::plot::chart::Chart;
 use crate::plot::lanes::{Lane, Span};
 use crate::plot::style::{AXIS, BLUE, GREEN, INK, ORANGE, PURPLE, SKY, VERMILION};
-use crate::pod_states::{History, Sample, histories};
+use crate::pod_states::{History, histories};
 
 /// The colours of the states, in the order of [`Sample::pods`].
 const STATES: [(&str, RGBColor); 5] = [
@@ -22,7 +23,8 @@ const STATES: [(&str, RGBColor); 5] = [
     ("down", VERMILION),
 ];
 /// For each kind of lane: its name in the results, the maximum number of lanes, and their height in pixels.
-const KINDS: [(&str, usize, f64); 3] = [("zone", 9, 44.0), ("service", 4, 44.0), ("node", 12, 22.0)];
+const KINDS: [(PodHolder, usize, f64); 3] =
+    [(PodHolder::Zone, 9, 44.0), (PodHolder::Service, 4, 44.0), (PodHolder::Node, 12, 22.0)];
 /// A lane has at most this many samples, each the worst of its period.
 const SAMPLES_MAX: f64 = 120.0;
 /// A state that has a pod is at least this many pixels high, so that one pod in a thousand is visible.
@@ -38,24 +40,24 @@ impl Chooser<'_> {
         for (kind, most, height) in KINDS {
             let mut all = histories(self.results, kind);
             let count = all.len();
-            if !all.iter().any(|own| own.samples.len() > 1) || (kind == "zone" && count == 1) {
+            if !all.iter().any(|own| own.samples.len() > 1) || (kind == PodHolder::Zone && count == 1) {
                 continue;
             }
-            all.retain(|own| kind != "service" || own.samples.len() > 1);
+            all.retain(|own| kind != PodHolder::Service || own.samples.len() > 1);
             // Of many nodes, those that only came and went say nothing that the lanes of their zones do not.
-            if kind == "node" && count > most {
+            if kind == PodHolder::Node && count > most {
                 all.retain(is_disrupted);
             }
-            if all.len() > most || kind == "node" && (1..count).contains(&all.len()) {
-                self.ranking.sort(&mut all, |own| ((kind, own.name), disruption(own)));
+            if all.len() > most || kind == PodHolder::Node && (1..count).contains(&all.len()) {
+                self.ranking.sort(&mut all, |own| ((kind.label(), own.name), disruption(own)));
                 all.truncate(most);
-                notes.push(format!("the {} most affected of {}", all.len(), counted(count, kind)));
+                notes.push(format!("the {} most affected of {}", all.len(), counted(count, kind.label())));
             }
             all.order_by_key(|own| own.zone);
-            let peak = |own: &History<'_>| own.samples.iter().map(Sample::total).max().unwrap_or(0);
+            let peak = |own: &History<'_>| own.samples.iter().map(|sample| sample.pods.total()).max().unwrap_or(0);
             let shared = all.iter().map(peak).max().unwrap_or(0);
             // Zones and nodes share a scale, so that a reader sees pods move between them.
-            let scale = |own: &History<'_>| if kind == "service" { peak(own) } else { shared };
+            let scale = |own: &History<'_>| if kind == PodHolder::Service { peak(own) } else { shared };
             lanes.extend(all.iter().map(|own| self.pod_lane(own, scale(own), height)));
         }
         let description = Vec::from_iter(lanes.iter().map(|lane| format!("{}: {}.", lane.name, lane.note))).join(" ");
@@ -69,23 +71,24 @@ impl Chooser<'_> {
     /// A lane in which `scale` pods have the full `height`.
     fn pod_lane(&self, history: &History<'_>, scale: u32, height: f64) -> Lane {
         let end = self.results.simulated_seconds;
-        let slot = |sample: &Sample<'_>| (sample.t_s / end * SAMPLES_MAX) as u32;
+        let slot = |sample: &PodSample| (sample.t_s / end * SAMPLES_MAX) as u32;
         let periods = Vec::from_iter(history.samples.chunk_by(|a, b| slot(a) == slot(b)));
-        let is_node = history.samples.iter().any(|sample| !sample.node_state.is_empty());
+        let is_node = history.samples.iter().any(|sample| sample.node_state.is_some());
         let room = if is_node { 1.0 - (STRIP + 1.0) / height } else { 1.0 };
         let mut spans = Vec::new();
         for (at, samples) in periods.iter().enumerate() {
             let until = periods.get(at + 1).map_or(end, |next| next[0].t_s);
             let last = &samples[samples.len() - 1];
-            let worst = samples.iter().max_by_key(|own| (own.down(), own.unready())).unwrap_or(last);
+            let worst = samples.iter().max_by_key(|own| (own.pods.down, own.pods.unready)).unwrap_or(last);
             let shown = [(worst, (samples[0].t_s, last.t_s)), (last, (last.t_s, until))];
             for (sample, period) in shown.into_iter().filter(|(_, (from, to))| to > from) {
                 spans.extend(stack(sample, period, (room / f64::from(scale), VISIBLE / height), room));
             }
         }
-        let [first, last] = [0, history.samples.len() - 1].map(|at| history.samples[at].total());
-        let down = history.samples.iter().map(Sample::down).max().filter(|down| *down > 0);
-        let peak = history.samples.iter().map(Sample::total).max().filter(|peak| *peak > first.max(last));
+        let [first, last] = [0, history.samples.len() - 1].map(|at| history.samples[at].pods.total());
+        let down = history.samples.iter().map(|sample| sample.pods.down).max().filter(|down| *down > 0);
+        let peak =
+            history.samples.iter().map(|sample| sample.pods.total()).max().filter(|peak| *peak > first.max(last));
         let count = |pods: u32| format::count(f64::from(pods));
         let note = [
             Some(if first == last {
@@ -105,8 +108,8 @@ impl Chooser<'_> {
 }
 
 /// The bars of one sample. A pod is `unit` high, a state at least `least`, and all together at most `room`.
-fn stack(sample: &Sample<'_>, period: (f64, f64), (unit, least): (f64, f64), room: f64) -> Vec<Span> {
-    let heights = sample.pods.map(|pods| if pods > 0 { (unit * f64::from(pods)).max(least) } else { 0.0 });
+fn stack(sample: &PodSample, period: (f64, f64), (unit, least): (f64, f64), room: f64) -> Vec<Span> {
+    let heights = sample.pods.by_state().map(|pods| if pods > 0 { (unit * f64::from(pods)).max(least) } else { 0.0 });
     let shrink = (room / heights.iter().sum::<f64>()).min(1.0);
     let mut spans = Vec::new();
     let mut low = 0.0;
@@ -114,8 +117,9 @@ fn stack(sample: &Sample<'_>, period: (f64, f64), (unit, least): (f64, f64), roo
         spans.push(Span::new(period, (low, low + shrink * height), color));
         low += shrink * height;
     }
-    let node =
-        [("cordoned", PURPLE), ("down", INK), ("removed", SKY)].into_iter().find(|own| own.0 == sample.node_state);
+    let node = [(NodeState::Cordoned, PURPLE), (NodeState::Down, INK), (NodeState::Removed, SKY)]
+        .into_iter()
+        .find(|own| Some(own.0) == sample.node_state);
     spans.extend(node.map(|(_, color)| Span::new(period, (room + (1.0 - room) / (STRIP + 1.0), 1.0), color)));
     spans
 }
@@ -124,14 +128,16 @@ fn stack(sample: &Sample<'_>, period: (f64, f64), (unit, least): (f64, f64), roo
 fn is_disrupted(history: &History<'_>) -> bool {
     let mut samples = history.samples.iter();
     samples.any(|sample| {
-        sample.node_state == "down" || sample.down() > 0 || sample.node_state == "cordoned" && sample.total() > 0
+        sample.node_state == Some(NodeState::Down)
+            || sample.pods.down > 0
+            || sample.node_state == Some(NodeState::Cordoned) && sample.pods.total() > 0
     })
 }
 
 /// Ranks the lanes: a node that was not up comes first, then the most pods down, then the most changes.
 fn disruption(history: &History<'_>) -> f64 {
     let samples = || history.samples.iter();
-    let was_lost = samples().any(|sample| ["cordoned", "down"].contains(&sample.node_state));
-    let down = samples().map(Sample::down).max().unwrap_or(0);
+    let was_lost = samples().any(|sample| matches!(sample.node_state, Some(NodeState::Cordoned | NodeState::Down)));
+    let down = samples().map(|sample| sample.pods.down).max().unwrap_or(0);
     1e9 * f64::from(was_lost) + 1e3 * f64::from(down) + history.samples.len() as f64
 }

@@ -1,5 +1,6 @@
 //! Builds the chart of a Raft group: the role and term of each member, the faults that hit it, and the elections.
 
+use sim_core::logs::{Injection, JournalEntry, JournalEvent, MemberRole, MemberStatus};
 use sim_core::metric;
 
 use super::Chooser;
@@ -14,9 +15,6 @@ const GROUPS_MAX: usize = 3;
 const HEIGHT: f64 = 30.0;
 const FAULT_STRIP: f64 = 0.25;
 
-/// A row of the table `members`: the time, member, role and term.
-type Status<'a> = [&'a str; 4];
-
 /// The name of a member's group, as the journal has it: "etcd" for "etcd member 2".
 fn group_of(member: &str) -> &str {
     member.rsplit_once(" member ").map_or("control plane", |(group, _)| group)
@@ -25,14 +23,15 @@ fn group_of(member: &str) -> &str {
 impl Chooser<'_> {
     /// A chart for each Raft group in which a role or term changed, or a fault hit a member.
     pub(super) fn raft_groups(&self) -> Vec<Chart> {
-        let statuses = self.results.entries("members", ["t_s", "member", "role", "term"]);
-        let mut groups = distinct(statuses.iter().map(|[_, member, ..]| group_of(member)));
+        let statuses = &self.results.logs.members;
+        let mut groups = distinct(statuses.iter().map(|status| group_of(&status.member)));
         self.ranking.sort(&mut groups, |group| (("component", *group), 0.0));
-        groups.into_iter().filter_map(|group| self.raft_group(group, &statuses)).take(GROUPS_MAX).collect()
+        groups.into_iter().filter_map(|group| self.raft_group(group, statuses)).take(GROUPS_MAX).collect()
     }
 
-    fn raft_group(&self, group: &str, statuses: &[Status<'_>]) -> Option<Chart> {
-        let members = distinct(statuses.iter().map(|own| own[1]).filter(|member| group_of(member) == group));
+    fn raft_group(&self, group: &str, statuses: &[MemberStatus]) -> Option<Chart> {
+        let members =
+            distinct(statuses.iter().map(|own| own.member.as_str()).filter(|member| group_of(member) == group));
         let mut lanes = Vec::from_iter(members.iter().map(|member| self.member_lane(member, statuses)));
         let (leadership, elections) = self.leadership_lane(group);
         if lanes.iter().all(|lane| lane.spans.len() < 2) && elections == 0 {
@@ -57,26 +56,23 @@ impl Chooser<'_> {
         Some(self.lane_chart(names, note, lanes, legend, description).keyed(group.to_owned()))
     }
 
-    fn member_lane(&self, member: &str, statuses: &[Status<'_>]) -> Lane {
+    fn member_lane(&self, member: &str, statuses: &[MemberStatus]) -> Lane {
         let end = self.results.simulated_seconds;
-        let mut own = Vec::from_iter(statuses.iter().filter(|own| own[1] == member));
-        own.dedup_by(|next, kept| next[2..] == kept[2..]);
-        let time = |at: usize| own.get(at).and_then(|status| status[0].parse().ok()).unwrap_or(end);
-        let role = |(at, [_, _, role, term]): (usize, &&Status<'_>)| {
+        let mut own = Vec::from_iter(statuses.iter().filter(|own| own.member == member));
+        own.dedup_by(|next, kept| (next.role, next.term) == (kept.role, kept.term));
+        let time = |at: usize| own.get(at).map_or(end, |status| status.t_s);
+        let role = |(at, MemberStatus { role, term, .. }): (usize, &&MemberStatus)| {
             let span = |color| Span::new((time(at), time(at + 1)), (FAULT_STRIP, 1.0), color);
             match *role {
-                "leader" => span(HEAT[6]).labelled(format!("term {term}"), ON_DARK),
-                "follower" => span(GRID).labelled(format!("term {term}"), INK),
-                "down" => span(AXIS),
-                _ => span(ORANGE),
+                MemberRole::Leader => span(HEAT[6]).labelled(format!("term {term}"), ON_DARK),
+                MemberRole::Follower => span(GRID).labelled(format!("term {term}"), INK),
+                MemberRole::Down => span(AXIS),
+                MemberRole::PreCandidate | MemberRole::Candidate => span(ORANGE),
             }
         };
-        let faults = self.results.entries("faults", ["hit", "begun_s", "ended_s"]);
-        let hits = faults.into_iter().filter(|[hit, ..]| hit.split("; ").any(|name| name == member));
-        let hit = |[_, from, to]: [&str; 3]| {
-            Some(Span::new((from.parse().ok()?, to.parse().unwrap_or(end)), (0.0, FAULT_STRIP), PURPLE))
-        };
-        let spans = own.iter().enumerate().map(role).chain(hits.filter_map(hit)).collect();
+        let hits = self.results.logs.faults.iter().filter(|own| own.hit.split("; ").any(|name| name == member));
+        let hit = |own: &Injection| Span::new((own.begun_s, own.ended_s.unwrap_or(end)), (0.0, FAULT_STRIP), PURPLE);
+        let spans = own.iter().enumerate().map(role).chain(hits.map(hit)).collect();
         let name = member.rfind("member ").map_or(member, |at| &member[at..]).to_owned();
         Lane { name, note: String::new(), height: HEIGHT, spans }
     }
@@ -84,19 +80,21 @@ impl Chooser<'_> {
     /// The lane that shows when the group had no leader, and the number of its new leaders.
     fn leadership_lane(&self, group: &str) -> (Lane, usize) {
         let end = self.results.simulated_seconds;
-        let is_own = |[_, what, of]: &[&str; 3]| match *what {
-            "leads" => group_of(of) == group,
-            "no leader" => of.strip_prefix("control plane of ").unwrap_or(of) == group,
+        let is_own = |entry: &&JournalEntry| match entry.event {
+            JournalEvent::NewLeader => group_of(&entry.subject) == group,
+            JournalEvent::NoLeader => {
+                entry.subject.strip_prefix("control plane of ").unwrap_or(&entry.subject) == group
+            }
             _ => false,
         };
-        let events = Vec::from_iter(self.results.entries("journal", ["t_s", "what", "of"]).into_iter().filter(is_own));
-        let time = |at: usize| events.get(at).and_then(|event| event[0].parse().ok()).unwrap_or(end);
+        let events = Vec::from_iter(self.results.logs.journal.iter().filter(is_own));
+        let time = |at: usize| events.get(at).map_or(end, |entry| entry.t_s);
         let mut spans = Vec::new();
         let mut elections = 0;
         let mut leaderless = 0.0;
-        for (at, [_, what, _]) in events.iter().enumerate() {
+        for (at, entry) in events.iter().enumerate() {
             let period = (time(at), time(at + 1));
-            if *what == "no leader" {
+            if entry.event == JournalEvent::NoLeader {
                 leaderless += period.1 - period.0;
                 spans.push(Span::new(period, (0.0, 0.75), VERMILION));
                 continue;

@@ -1,5 +1,6 @@
 //! Tests the library scenarios about alerting and observability.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::{Alarm, Notice};
 
 use crate::support;

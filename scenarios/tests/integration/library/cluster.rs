@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use gameday_spec::text::Source;
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 /// Runs a ten-minute scenario whose other fields are the RON text `parts`.
@@ -16,7 +17,7 @@ fn run(parts: &str) -> Results {
 
 /// The rows of a table, with their cells separated by spaces.
 fn log(results: &Results, name: &str) -> Vec<String> {
-    let table = results.tables.iter().find(|table| table.name == name).expect("a log of this name");
+    let table = results.tables().iter().find(|table| table.name == name).expect("a log of this name");
     table.rows.iter().map(|row| row.join(" ")).collect()
 }
 

@@ -1,5 +1,6 @@
 //! Tests consensus groups: the cost of a replicated store, leader election, and consistency guarantees under faults.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 use super::result_helpers::{assert_between, rows, share_ok, value};
@@ -156,7 +157,7 @@ fn a_follower_catches_up_only_if_the_log_outlasts_its_snapshot() {
     let looping = run(&[]);
     assert_eq!(value(&looping, "config", "snapshots"), 5.0);
     assert_between(share_ok(&looping, "writers", 360.0, 400.0), 0.6, 0.7);
-    assert!(looping.troubles[0].why.chain.iter().any(|cause| cause.kind == "snapshot loop"));
+    assert!(looping.troubles[0].why.chain.iter().any(|cause| cause.kind.label() == "snapshot loop"));
 
     for (fix, snapshots) in [("group.raft.trailing=50000", 0.0), ("snapshots.hold_log=true", 1.0)] {
         let results = run(&[&format!("components.config.{fix}")]);

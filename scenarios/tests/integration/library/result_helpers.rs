@@ -1,5 +1,6 @@
 //! Helpers to read metrics, series and tables from results.
 
+use gameday_test_support::WrittenTables;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
@@ -51,7 +52,7 @@ pub(crate) fn peak(points: &[(f64, f64)]) -> f64 {
 
 /// The rows of a table.
 pub(crate) fn rows<'a>(results: &'a Results, table: &str) -> &'a [Vec<String>] {
-    &results.tables.iter().find(|found| found.name == table).expect("a log of that name").rows
+    &results.tables().iter().find(|found| found.name == table).expect("a log of that name").rows
 }
 
 /// The fraction of a workload's requests that succeeded between `from` and `to` seconds.

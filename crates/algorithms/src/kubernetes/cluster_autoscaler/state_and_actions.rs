@@ -100,7 +100,6 @@ impl Pool {
 
 /// An action that the cluster autoscaler asks its caller to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields are ids and node counts")]
 pub enum Action {
     /// Provision more nodes.
     Add { pool: PoolId, count: u32 },

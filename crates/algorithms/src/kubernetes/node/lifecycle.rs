@@ -123,7 +123,6 @@ pub struct NodeView {
 
 /// An action of the node lifecycle controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the fields identify the action's target")]
 pub enum Effect {
     /// The node has stopped sending heartbeats. Its pods count as unready, and no pods are scheduled on it.
     Unreachable { node: NodeId },

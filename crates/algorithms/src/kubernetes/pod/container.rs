@@ -18,7 +18,6 @@ pub const CONTAINERS_MAX: usize = 32;
 
 /// The role of a container in its pod, which determines when it starts and stops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ContainerKind {
     /// An ordinary sidecar. It starts together with the main container, and gets SIGTERM at the same time. Upstream:
     /// Kubernetes `spec.containers`.
@@ -36,7 +35,6 @@ pub enum ContainerKind {
 /// The resources that a container uses while it runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ContainerUsage {
     /// Steady background CPU use after startup, in cores. Default: 0.
     pub cpu: Cores,
@@ -50,7 +48,6 @@ pub struct ContainerUsage {
 
 /// The specification of a container that every pod of a service runs.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ContainerTemplate {
     /// The name, which is unique within the pod.
     pub name: String,

@@ -52,7 +52,6 @@ impl PodReading {
 
 /// One long-running container of a deployment's pods: the main container or a sidecar.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ContainerReading<'a> {
     /// The name of the container.
     pub name: &'a str,

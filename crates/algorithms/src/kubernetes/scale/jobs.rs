@@ -20,7 +20,6 @@ const PERIOD: SimDuration = SimDuration::from_secs(1);
 /// Kubernetes Jobs: starts a pod for each request, and removes it when the request ends. Requires `proxy: (maxconn: 1)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Jobs {
     /// The most pods at a time. Further runs wait. Default: 500. Upstream: 1 for `concurrencyPolicy: Forbid`.
     pub max: u32,

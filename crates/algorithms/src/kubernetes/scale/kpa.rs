@@ -36,7 +36,6 @@ const WINDOW_MAX: SimDuration = SimDuration::from_secs(3_600);
 /// `groups`, each group sees the concurrency of the whole service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Kpa {
     /// The minimum replica count. Default: 0, which scales to zero while there are no requests. Upstream: Knative
     /// `min-scale`.

@@ -10,7 +10,6 @@ use sim_core::SimDuration;
 /// or `Latency` fault on the source is therefore inconclusive. Use `Pause` to test queries that time out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MetricSource {
     /// The service that answers the query, such as Prometheus. The metric is missing while none of its replicas
     /// responds, and the autoscaler then does not scale on it. Default: none.
@@ -28,7 +27,6 @@ pub struct MetricSource {
 
 /// The messages that a backlog counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum CountedMessages {
     /// All messages that have not been processed.
     #[default]
@@ -42,7 +40,6 @@ pub enum CountedMessages {
 /// The replica count of a service whose autoscaler cannot read its metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MetricFallback {
     /// The failed reads in a row that are tolerated. Upstream: KEDA `failureThreshold`.
     pub failures: u32,

@@ -193,5 +193,3 @@ pub enum Need<'a> {
 
 #[cfg(test)]
 mod tests;
-
-pub use self::ScaleContext as ScaleSurroundings;

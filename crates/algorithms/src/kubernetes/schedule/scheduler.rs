@@ -27,7 +27,6 @@ use crate::place::NodeId;
 
 /// The result of one scheduling attempt.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the fields are self-explanatory")]
 pub enum Attempt {
     /// The pod is bound to the node, and the scheduler's state already includes it.
     Bind { pod: PodKey, class: ClassId, node: NodeId },

@@ -31,7 +31,6 @@ use crate::support::validation::refuse;
 /// brain).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct StatefulSet {
     /// Whether pods are created and deleted one at a time. Default: OrderedReady. Upstream: Kubernetes
     /// `spec.podManagementPolicy`.
@@ -74,7 +73,6 @@ impl StatefulSet {
 
 /// The pod management policy of a StatefulSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum PodManagement {
     /// A pod is created only when all lower ordinals are ready. Scale-in and updates wait for every unready pod, so
     /// even a rollback waits until a broken pod is deleted.
@@ -86,7 +84,6 @@ pub enum PodManagement {
 
 /// The update strategy of a StatefulSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum StatefulUpdate {
     /// Replaces pods from the highest ordinal down, without surge, within the `max_unavailable` of the rollout.
     #[default]
@@ -104,7 +101,6 @@ pub enum StatefulUpdate {
 /// disabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct VolumeClaim {
     /// Where the volume can be used, relative to the node of its first pod. Default: Zone. Upstream: the `nodeAffinity`
     /// of a Kubernetes PersistentVolume.
@@ -127,7 +123,6 @@ impl VolumeClaim {
 ///
 /// Limitations: a regional volume can be used in every zone of its region. On GKE, it can be used in only two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum VolumeScope {
     /// A local disk. Its pod can only run on that node, and stays Pending if the node is removed. Requires `nodes`.
     Node,
@@ -160,7 +155,6 @@ impl VolumeScope {
 /// A period in which one of a StatefulSet's pods could not run because of the StatefulSet's rules, for example while
 /// its volume was still attached to a lost node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stall {
     /// Identifies the StatefulSet by the replica set of its first revision, whichever revision the pod has.
     pub replica_set: ReplicaSetId,
@@ -183,7 +177,6 @@ impl Stall {
 
 /// Why an ordinal of a StatefulSet has no running pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StallReason {
     /// The ordinal's previous pod still exists, on a node that is down.
     NodeUnreachable,

@@ -3,15 +3,11 @@
 use gameday_engine::alerting::Alerting;
 use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::alert::{AlertOutcome, AlertRule};
-use sim_core::results::{DegradedPeriod, Table};
+use sim_core::results::DegradedPeriod;
 
 use super::production_differences;
 
-pub(super) fn table(alerts: &Alerting, incidents: &[DegradedPeriod]) -> Table {
-    AlertRule::table(alerts.seen.statuses.iter().map(|status| rule(alerts, status, incidents)).collect())
-}
-
-fn rule(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> AlertRule {
+pub(super) fn rule(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> AlertRule {
     let own: Vec<&Alert> = alerts.of_rule(status).collect();
     let fired = own.iter().copied().filter(|alert| alert.firing_since.is_some());
     let first = fired.min_by_key(|alert| (alerts.fires_without_fault(alert, incidents), alert.firing_since));

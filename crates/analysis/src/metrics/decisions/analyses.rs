@@ -5,6 +5,7 @@ use gameday_spec::layout::Layout;
 use models::cluster::ReleaseId;
 use models::rollout::analysis::{Measured, Measurement};
 use models::rollout::{Phase, Rollout};
+use sim_core::cause_kind::CauseKind;
 
 use super::Explained;
 
@@ -47,22 +48,22 @@ fn describe(layout: &Layout<'_>, measure: &Measure, id: ReleaseId, rounds: &[Mea
 
     let (kind, claim, settings) = match result {
         Measured::Successful => (
-            "analysis passed",
+            CauseKind::AnalysisPassed,
             format!("{release} passed {count}"),
             format!("`checks` is {}", super::value(&checks, "").unwrap_or_default()),
         ),
         Measured::Failed(_) => (
-            "analysis failed",
+            CauseKind::AnalysisFailed,
             format!("{release} failed {count}"),
             format!("{weight}`interval` is {interval}, and `{limit}` is {value}"),
         ),
         Measured::Inconclusive if requests < min_requests => (
-            "canary without traffic",
+            CauseKind::CanaryWithoutTraffic,
             format!("the canary {release} had too few requests in {count} ({requests} in the last)"),
             format!("{weight}`min_requests` is {min_requests}, and `interval` is {interval}"),
         ),
         Measured::Inconclusive => (
-            "inconclusive analysis",
+            CauseKind::InconclusiveAnalysis,
             format!("{release} had no result in {count}"),
             "one of its `checks` had no data".to_owned(),
         ),

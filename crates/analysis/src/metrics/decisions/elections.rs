@@ -6,6 +6,7 @@ use models::consensus::{ConsensusGroupId, RaftGroup};
 use models::raft::MemberId;
 use models::raft::elections::{DECISIONS_MAX, Decision, Reason};
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
 
 use super::Explained;
 
@@ -47,7 +48,7 @@ struct Group<'a> {
 
 impl Group<'_> {
     /// The kind, claim and settings for the time `from` the loss of a leader `to` the next one.
-    fn reason(&self, led_since: Time, from: Time, to: Time) -> Option<(&'static str, String, String)> {
+    fn reason(&self, led_since: Time, from: Time, to: Time) -> Option<(CauseKind, String, String)> {
         let Group { name, settings: RaftGroup { raft, members, .. }, .. } = self;
         let (shortest, longest) = raft.election_timeout;
         let timeout = format!("`election_timeout` is {shortest} to {longest}");
@@ -65,14 +66,14 @@ impl Group<'_> {
             {
                 let claim =
                     format!("member {member} of {name} returns with the higher term {term}, and deposes the leader");
-                return Some(("higher term", claim, "`pre_vote` is false".to_owned()));
+                return Some((CauseKind::HigherTerm, claim, "`pre_vote` is false".to_owned()));
             }
         }
 
         // With a quorum, a period without a leader is either short or full of failed elections.
         let is_long = to > from + longest * 3;
         let no_quorum = (
-            "no quorum",
+            CauseKind::NoQuorum,
             format!("{name} cannot elect a leader, because no majority of its members is up and connected"),
             format!("`members` is {members}"),
         );
@@ -81,7 +82,7 @@ impl Group<'_> {
         else {
             if early.clone().all(|decision| decision.reason == Reason::QuorumUnchecked) && early.next().is_some() {
                 let claim = format!("the leader of {name} hears from no majority, but does not step down");
-                return Some(("no quorum", claim, "`check_quorum` is false".to_owned()));
+                return Some((CauseKind::NoQuorum, claim, "`check_quorum` is false".to_owned()));
             }
             let lacks_quorum = is_long || early.any(|decision| !decision.has_quorum && decision.at >= from);
             return lacks_quorum.then_some(no_quorum);
@@ -91,21 +92,21 @@ impl Group<'_> {
         let lacked_quorum = early.any(|decision| !decision.has_quorum);
         let (kind, claim) = match opening.reason {
             _ if retries > *members as usize => (
-                "failed elections",
+                CauseKind::FailedElections,
                 format!("elections in {name} time out before a candidate wins, {retries} times in a row"),
             ),
             reason if is_long && retries < 2 || reason == Reason::NoLeader && (is_long || lacked_quorum) => {
                 return Some(no_quorum);
             }
             Reason::LeaderSilent(leader) if opening.connected.contains(leader) && opening.at <= from => (
-                "needless election",
+                CauseKind::NeedlessElection,
                 format!("members of {name} start an election, because the network or the disk delays their leader"),
             ),
             Reason::NoQuorum | Reason::QuorumUnchecked => (
-                "needless election",
+                CauseKind::NeedlessElection,
                 format!("the leader of {name} is replaced, because its followers respond too late"),
             ),
-            _ => ("election timeout", format!("{name} has lost its leader, and waits for an election")),
+            _ => (CauseKind::ElectionTimeout, format!("{name} has lost its leader, and waits for an election")),
         };
         Some((kind, claim, timeout))
     }

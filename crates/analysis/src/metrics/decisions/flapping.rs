@@ -6,12 +6,13 @@ use gameday_spec::layout::Layout;
 use models::cluster::ReplicaSetId;
 use models::scale::Autoscaler;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::stats::mean;
 use sim_core::{SimDuration, Time};
 
 use super::{Explained, autoscaler, quote_constraint};
 
-pub(in crate::metrics) const KIND: &str = "autoscaler flapping";
+pub(in crate::metrics) const KIND: CauseKind = CauseKind::AutoscalerFlapping;
 
 /// A scale-out undoes a scale-in if it follows within this time.
 const UNDONE_WITHIN: SimDuration = SimDuration::from_secs(900);

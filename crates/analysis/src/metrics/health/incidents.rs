@@ -8,9 +8,10 @@ use gameday_engine::measure::slow::Outcomes;
 use gameday_spec::layout::{Caller, Layout};
 use models::component::ComponentId;
 use sim_core::harm::Harm;
+use sim_core::logs::Health;
 use sim_core::results::DegradedPeriod;
 
-use super::{State, Track, mark_bad};
+use super::{Track, mark_bad};
 use crate::metrics::Replication;
 use crate::metrics::incidents::requests::elevated_rates::Count;
 use crate::metrics::incidents::{component_signals, detect_incidents};
@@ -95,7 +96,7 @@ impl<'a> Incidents<'a> {
             let size = incident.size();
             let unit = if size == 1 { harm.unit().trim_end_matches('s') } else { harm.unit() };
             let evidence = format!("{} of {}: {size} {unit}", harm.label(), incident.subject);
-            track[self.steps(incident)].fill(Some((State::Degraded, 1.0, evidence)));
+            track[self.steps(incident)].fill(Some((Health::Degraded, 1.0, evidence)));
         }
         track
     }

@@ -14,6 +14,7 @@ use models::scale::Autoscaler;
 use models::scale::constraint::{Constraint, Rule};
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 use sim_core::{SimDuration, Time};
 
@@ -241,25 +242,25 @@ impl Analysis<'_> {
         &self,
         id: ServiceId,
         (set, obstacle): (ReplicaSetId, Obstacle),
-    ) -> (&'static str, String, Option<String>) {
+    ) -> (CauseKind, String, Option<String>) {
         let scenario = self.layout.scenario;
         let service = name(self.layout, Part::Service(id));
         let settings = autoscaler(self.layout, set);
 
         let (kind, what, quoted) = match obstacle {
-            Obstacle::Decision(None) => ("autoscaler target", "asks for too few replicas", None),
+            Obstacle::Decision(None) => (CauseKind::AutoscalerTarget, "asks for too few replicas", None),
             Obstacle::Decision(Some(constraint)) => {
                 let (kind, what) = describe_rule(constraint.rule);
                 (kind, what, (constraint.rule != Rule::NoMetric).then(|| quote_constraint(settings, constraint)))
             }
             Obstacle::Period => {
                 let quoted = settings.limits().map(|limits| quote(settings, limits.period.0));
-                ("autoscaler period", "waits for its next evaluation", quoted)
+                (CauseKind::AutoscalerPeriod, "waits for its next evaluation", quoted)
             }
             Obstacle::Metrics => {
                 let metrics = &scenario.cluster().metrics;
                 let quoted = format!("`cluster.metrics` has `every` {} and `delay` {}", metrics.every, metrics.delay);
-                ("metrics delay", "sees the load too late", Some(quoted))
+                (CauseKind::MetricsDelay, "sees the load too late", Some(quoted))
             }
             Obstacle::Startup => {
                 let paths = ["pod.pull", "pod.startup", "probes.readiness.initial_delay"].into_iter();
@@ -267,30 +268,34 @@ impl Analysis<'_> {
                 let horizon = value(settings, "horizon").map(|_| quote(settings, "horizon"));
                 let quoted =
                     Vec::from_iter(delays.map(|path| quote(self.service(id), path)).chain(horizon)).join(", and ");
-                ("pod startup", "waits for new pods to become ready", Some(quoted).filter(|text| !text.is_empty()))
+                (
+                    CauseKind::PodStartup,
+                    "waits for new pods to become ready",
+                    Some(quoted).filter(|text| !text.is_empty()),
+                )
             }
             Obstacle::Nodes(None) => {
                 let scans = &scenario.cluster().node_autoscaler;
                 let quoted = (scans.scan_interval.as_secs_f64() > FRESH_S).then(|| quote(scans, "scan_interval"));
-                ("unschedulable", "adds pods for which no node has room", quoted)
+                (CauseKind::Unschedulable, "adds pods for which no node has room", quoted)
             }
             Obstacle::Nodes(Some((wait, pool))) => {
                 let (name, pool) = scenario.nodes.get_index(usize::from(pool.0)).expect("the pool exists");
                 let (kind, what, path) = match wait {
                     NodeWait::Delay => (
-                        "node provisioning",
+                        CauseKind::NodeProvisioning,
                         "waits for the cluster autoscaler to order nodes",
                         "new_pod_scale_up_delay",
                     ),
                     NodeWait::ClusterMaximum => {
-                        ("node pool maximum", "adds pods, but the cluster is at its maximum", "max_nodes_total")
+                        (CauseKind::NodePoolMaximum, "adds pods, but the cluster is at its maximum", "max_nodes_total")
                     }
-                    NodeWait::Provisioning => ("node provisioning", "waits for new nodes", "provision"),
+                    NodeWait::Provisioning => (CauseKind::NodeProvisioning, "waits for new nodes", "provision"),
                     NodeWait::Maximum => {
-                        ("node pool maximum", "adds pods, but their node pool is at its maximum", "scale")
+                        (CauseKind::NodePoolMaximum, "adds pods, but their node pool is at its maximum", "scale")
                     }
                     NodeWait::SoldOut => {
-                        ("nodes sold out", "adds pods, but the provider has no more nodes", "capacity")
+                        (CauseKind::NodesSoldOut, "adds pods, but the provider has no more nodes", "capacity")
                     }
                 };
                 let quoted = match wait {
@@ -305,18 +310,22 @@ impl Analysis<'_> {
 }
 
 /// The kind of cause, and what the autoscaler does.
-fn describe_rule(rule: Rule) -> (&'static str, &'static str) {
+fn describe_rule(rule: Rule) -> (CauseKind, &'static str) {
     match rule {
-        Rule::Maximum => ("autoscaler maximum", "is at its maximum"),
-        Rule::StepLimit => ("autoscaler step limit", "is held back by its step limit"),
-        Rule::Proportional => ("autoscaler step limit", "scales out in steps that its target limits"),
-        Rule::Cooldown => ("autoscaler cooldown", "waits for a cooldown before it adds replicas"),
-        Rule::Averaging => ("autoscaler period", "reacts late, because it averages the load over a long window"),
-        Rule::Polling => ("autoscaler period", "waits for its next poll"),
-        Rule::Tolerance => ("autoscaler target", "adds no replicas, because its metric is within the tolerance"),
-        Rule::Target => ("autoscaler target", "asks for too few replicas"),
-        Rule::Schedule => ("autoscaler schedule", "has too few replicas in its schedule"),
-        Rule::ScaleIn => ("scale-in", "removes replicas that are still needed"),
-        Rule::NoMetric => ("missing metric", "has no metric"),
+        Rule::Maximum => (CauseKind::AutoscalerMaximum, "is at its maximum"),
+        Rule::StepLimit => (CauseKind::AutoscalerStepLimit, "is held back by its step limit"),
+        Rule::Proportional => (CauseKind::AutoscalerStepLimit, "scales out in steps that its target limits"),
+        Rule::Cooldown => (CauseKind::AutoscalerCooldown, "waits for a cooldown before it adds replicas"),
+        Rule::Averaging => {
+            (CauseKind::AutoscalerPeriod, "reacts late, because it averages the load over a long window")
+        }
+        Rule::Polling => (CauseKind::AutoscalerPeriod, "waits for its next poll"),
+        Rule::Tolerance => {
+            (CauseKind::AutoscalerTarget, "adds no replicas, because its metric is within the tolerance")
+        }
+        Rule::Target => (CauseKind::AutoscalerTarget, "asks for too few replicas"),
+        Rule::Schedule => (CauseKind::AutoscalerSchedule, "has too few replicas in its schedule"),
+        Rule::ScaleIn => (CauseKind::ScaleIn, "removes replicas that are still needed"),
+        Rule::NoMetric => (CauseKind::MissingMetric, "has no metric"),
     }
 }

@@ -14,12 +14,13 @@ use models::self_healing::{self, Affected, Incident};
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::call_graph::lease_store;
 use super::chain::Chain;
-use super::{Analysis, LIKELY, MENTIONED, REPLICA_PRESENT, name, ranked, versioned};
+use super::{Analysis, LIKELY, MENTIONED, REPLICA_PRESENT, kinds, name, ranked, versioned};
 
 /// The search for the requests that filled the memory covers this many sampling intervals before an OOM kill.
 const OOM_LOOKBACK_STEPS: usize = 2;
@@ -88,14 +89,14 @@ impl Analysis<'_> {
         let claim = format!("the replicas of {} lag too much to replace its primary", name(self.layout, at));
         let lag = lag.count() as f64 / f64::from(1 << 20);
         let seen = format!("the closest is {lag:.1} MiB behind, and `maximum_lag_on_failover` is {}", first.limit);
-        chain.push(self.finding("failover lag limit", at, claim, vec![Evidence::Seen(seen)]), at)
+        chain.push(self.finding(CauseKind::FailoverLagLimit, at, claim, vec![Evidence::Seen(seen)]), at)
     }
 
     /// If a database lacks only its primary, replaces the root cause "no available replica" with "no primary".
     fn narrow_to_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let is_too_wide = chain.part() == at
-            && chain.root().kind == Kind::NoBackend.label()
+            && chain.root().kind == CauseKind::NoBackend
             && self.serving(id, &self.during) >= REPLICA_PRESENT;
         let Some(cause) = self.no_primary(id).filter(|_| is_too_wide) else { return false };
         let cause = Cause { kind: cause.kind, claim: cause.claim, ..chain.root().clone() };
@@ -152,7 +153,7 @@ impl Analysis<'_> {
         let at = Part::Component(store);
         let [store, database] = [at, Part::Service(id)].map(|part| name(self.layout, part));
         let claim = format!("{store} has lost its leader, so no replica of {database} can hold the leader lease");
-        chain.push(self.finding("no leader", at, claim, during.into_iter().collect()), at)
+        chain.push(self.finding(CauseKind::NoLeader, at, claim, during.into_iter().collect()), at)
     }
 
     fn no_primary(&self, id: ServiceId) -> Option<Cause> {
@@ -171,7 +172,7 @@ impl Analysis<'_> {
         };
         let claim = format!("{} has no primary {end}", name(self.layout, at));
         let evidence = self.termination_evidence(id, &(first..self.during.end)).into_iter().collect();
-        Some(self.finding("no primary", at, claim, evidence))
+        Some(self.finding(CauseKind::NoPrimary, at, claim, evidence))
     }
 
     fn explain_ejection(&self, chain: &mut Chain, id: ServiceId) -> bool {
@@ -179,7 +180,7 @@ impl Analysis<'_> {
         let by = if self.service(id).outliers.is_some() { "outlier detection" } else { "passive health checking" };
         let claim = format!("{by} has ejected replicas of {}", name(self.layout, at));
         let evidence = vec![self.count(id, self.replicas(id, |states| states.ejected), "ejected")];
-        if !chain.push(self.finding("ejection", at, claim, evidence), at) {
+        if !chain.push(self.finding(CauseKind::Ejection, at, claim, evidence), at) {
             return false;
         }
         let first = self.first_step_with(id, |states| states.ejected).unwrap_or(self.during.start);
@@ -198,7 +199,7 @@ impl Analysis<'_> {
         }
         let claim = format!("the readiness probe of {} fails", name(self.layout, at));
         let evidence = vec![self.count(id, self.replicas(id, |states| states.unready), "unready")];
-        let is_new = chain.push(self.finding("readiness probe", at, claim, evidence), at);
+        let is_new = chain.push(self.finding(CauseKind::ReadinessProbe, at, claim, evidence), at);
         if is_new {
             self.explain_probes(chain, id, first);
         }
@@ -246,7 +247,7 @@ impl Analysis<'_> {
         };
         let settings = self.settings_behind_terminations(id, cause);
         let evidence = self.termination_evidence(id, &steps).into_iter().chain(settings).collect();
-        if !chain.push(self.finding(&cause.label().replace('_', " "), at, format!("{pods} {what}"), evidence), at) {
+        if !chain.push(self.finding(kinds::of_termination(cause), at, format!("{pods} {what}"), evidence), at) {
             return false;
         }
         let first = self
@@ -291,7 +292,7 @@ impl Analysis<'_> {
     fn explain_lost_nodes(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let claim = format!("replicas of {} are on lost nodes", name(self.layout, at));
-        let is_new = chain.push(self.finding(Kind::LostNode.label(), at, claim, Vec::new()), at);
+        let is_new = chain.push(self.finding(CauseKind::LostNode, at, claim, Vec::new()), at);
         self.explain_no_majority(chain, id) || is_new
     }
 
@@ -304,10 +305,10 @@ impl Analysis<'_> {
             let is_fixed = !scenario.is_scaled(service) && scenario.actions.is_empty() && scenario.releases.is_empty();
             if is_fixed && service.gitops.is_none() {
                 let claim = format!("pods of {} are evicted or lost, and nothing replaces them", name(self.layout, at));
-                return chain.push(self.finding(self_healing::Cause::Drained.label(), at, claim, Vec::new()), at);
+                return chain.push(self.finding(CauseKind::Drained, at, claim, Vec::new()), at);
             }
             let claim = format!("{} was scaled in", name(self.layout, at));
-            let is_new = chain.push(self.finding("scale-in", at, claim, vec![fell]), at);
+            let is_new = chain.push(self.finding(CauseKind::ScaleIn, at, claim, vec![fell]), at);
             if let Some(cause) = self.misled_autoscaler(id).filter(|_| is_new) {
                 chain.push(cause, at);
             }
@@ -337,14 +338,14 @@ impl Analysis<'_> {
         let cause = match settings.rollout.as_ref().or(self.service(id).rollout.as_ref()) {
             Some(Rollout::Recreate(_)) => {
                 let claim = format!("the Recreate rollout of {release} stops all pods before it starts new ones");
-                self.finding("rollout", at, claim, Vec::new())
+                self.finding(CauseKind::Rollout, at, claim, Vec::new())
             }
             _ => {
                 let claim = format!("the rollout of {release} replaces its pods");
                 // If the service has an autoscaler, mark the rollout as likely rather than certain, because the
                 // autoscaler also starts and stops pods.
                 let is_certain = !self.layout.scenario.is_scaled(self.service(id));
-                Cause { is_certain, ..self.finding("rollout", at, claim, Vec::new()) }
+                Cause { is_certain, ..self.finding(CauseKind::Rollout, at, claim, Vec::new()) }
             }
         };
         Some(cause)

@@ -6,6 +6,7 @@ use models::metric_spec;
 use models::requests::attribution::{Mechanism, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::{CHANGED, DROP_POINTS_MIN, change};
@@ -17,7 +18,7 @@ const HIT_RATIO_MIN: f64 = 60.0;
 /// A cache is full if it evicts at least one entry per this many misses.
 const MISSES_PER_EVICTION_MAX: f64 = 2.0;
 /// The kind of cause of a cache whose entries expire.
-pub(in crate::metrics) const EXPIRY: &str = "expiry";
+pub(in crate::metrics) const EXPIRY: CauseKind = CauseKind::Expiry;
 /// Expiries are usual, and no cause, if they were frequent in this many seconds before an incident.
 const EXPIRY_HISTORY_S: f64 = 60.0;
 
@@ -55,14 +56,14 @@ impl Analysis<'_> {
 
         if let Some(site) = self.host_site(id).filter(|_| self.was_at_work(Mechanism::FailedLookup(id))) {
             let claim = format!("lookups in {} fail or time out, and count as misses", name(self.layout, at));
-            let is_new = chain.push(self.finding("failed lookups", at, claim, vec![fallen]), at);
+            let is_new = chain.push(self.finding(CauseKind::FailedLookups, at, claim, vec![fallen]), at);
             if is_new {
                 self.explain_host(chain, id, site);
             }
             return is_new;
         }
 
-        let cause = self.finding("cold cache", at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
+        let cause = self.finding(CauseKind::ColdCache, at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
         let is_new = chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at);
         if is_new && let Some(expiry) = self.expiry(id) {
             chain.push(expiry, at);
@@ -129,12 +130,12 @@ impl Analysis<'_> {
         let mut evidence = vec![Evidence::Share { share: hits / 100.0, of: "of lookups hit".to_owned() }];
         evidence.extend(is_full.then(|| Evidence::Seen(format!("it evicts {evicted:.0} entries per second"))));
         let (kind, claim) = if is_full {
-            ("small cache", format!("{cache} is too small for its keys"))
+            (CauseKind::SmallCache, format!("{cache} is too small for its keys"))
         } else if let Some(expired) = self.steady_expiry(id) {
             evidence.push(expired);
-            ("cache misses", format!("the entries of {cache} expire before they are used again"))
+            (CauseKind::CacheMisses, format!("the entries of {cache} expire before they are used again"))
         } else {
-            ("cache misses", format!("{cache} has a low hit ratio"))
+            (CauseKind::CacheMisses, format!("{cache} has a low hit ratio"))
         };
         Some(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) })
     }

@@ -9,6 +9,7 @@ use models::requests::attribution::{Held, Kind, Part};
 use models::requests::plan::SiteId;
 use models::scale::Limits;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
@@ -57,7 +58,7 @@ impl<'a> Analysis<'a> {
         let reason = reason.map(|(.., unfit)| unfit.to_string().trim_end_matches('.').to_owned());
         let evidence = [format!("{pending:.0} pending on average")].into_iter().chain(reason).map(Evidence::Seen);
         let claim = format!("pods of {} cannot be scheduled", name(self.layout, at));
-        (pending > REPLICA_PRESENT).then(|| self.finding("unschedulable", at, claim, evidence.collect()))
+        (pending > REPLICA_PRESENT).then(|| self.finding(CauseKind::Unschedulable, at, claim, evidence.collect()))
     }
 
     /// Returns a cause if the service's autoscaler is at its maximum for much of the period.
@@ -77,7 +78,7 @@ impl<'a> Analysis<'a> {
         let max = service.all_groups().into_iter().zip(self.layout.pods_of(id)).find_map(at_maximum)?;
         let noun = if max == 1 { "replica" } else { "replicas" };
         let claim = format!("the autoscaler of {} is at its maximum of {max} {noun}", name(self.layout, at));
-        Some(self.finding("autoscaler maximum", at, claim, Vec::new()))
+        Some(self.finding(CauseKind::AutoscalerMaximum, at, claim, Vec::new()))
     }
 
     /// The limit on a service's connections.

@@ -6,6 +6,7 @@
 use gameday_spec::layout::Caller;
 use models::requests::attribution::{DegradationCause, Kind, Part};
 use models::requests::workload::WorkloadId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence, Why};
 
 use super::{Analysis, CERTAIN, LIKELY, Link, MENTIONED, evidence, is_overload, name, ranked};
@@ -33,7 +34,7 @@ impl Chain {
     /// Adds a cause at `part`. Returns false if the chain already has it.
     pub(super) fn push(&mut self, cause: Cause, part: Part) -> bool {
         let is_new = !self.has(&cause);
-        tracing::debug!(rule = cause.kind, is_new, evidence = ?cause.evidence, "chain step: {}", cause.claim);
+        tracing::debug!(rule = cause.kind.label(), is_new, evidence = ?cause.evidence, "chain step: {}", cause.claim);
         self.causes.extend(is_new.then_some((cause, part)));
         is_new
     }
@@ -217,7 +218,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Creates a cause at the part `at`, marked as certain.
-    pub(super) fn finding(&self, kind: &str, at: Part, claim: String, evidence: Vec<Evidence>) -> Cause {
+    pub(super) fn finding(&self, kind: CauseKind, at: Part, claim: String, evidence: Vec<Evidence>) -> Cause {
         let kind = kind.to_owned();
         let at = name(self.layout, at).to_owned();
         Cause { kind, at, claim, from_s: None, is_certain: true, evidence }

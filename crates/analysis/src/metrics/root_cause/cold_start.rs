@@ -1,7 +1,8 @@
 //! Determines whether requests wait or fail because a service has scaled to zero.
 
-use models::requests::attribution::{Kind, Part};
+use models::requests::attribution::Part;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;
@@ -20,8 +21,8 @@ impl Analysis<'_> {
         let wait = format!("its first replica is ready about {seconds:.0} s after requests arrive");
         let reason = self.unschedulable(id).or_else(|| self.blocking_container(id)).map(|cause| cause.claim);
         let evidence = std::iter::once(wait).chain(reason).map(Evidence::Seen).collect();
-        let cause = self.finding("cold start", at, claim, evidence);
-        if chain.root().kind == Kind::NoBackend.label() {
+        let cause = self.finding(CauseKind::ColdStart, at, claim, evidence);
+        if chain.root().kind == CauseKind::NoBackend {
             return chain.push(cause, at);
         }
         // Replace the overload cause, because a service without replicas only appears to be saturated.

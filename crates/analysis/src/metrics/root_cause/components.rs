@@ -11,6 +11,7 @@ use models::metric_spec;
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::Evidence;
 
@@ -105,7 +106,7 @@ impl Analysis<'_> {
         if preempted >= SEEN_MIN {
             let claim = format!("the KV cache of {} is full", name(self.layout, at));
             let seen = format!("{preempted:.0} requests were preempted to free its blocks");
-            chain.push(self.finding("kv cache", at, claim, vec![Evidence::Seen(seen)]), at);
+            chain.push(self.finding(CauseKind::KvCache, at, claim, vec![Evidence::Seen(seen)]), at);
         }
     }
 
@@ -125,7 +126,7 @@ impl Analysis<'_> {
         if during * self.during.len() as f64 >= SEEN_MIN && during > IN_TRANSIT_FACTOR * self.before(in_transit) {
             let claim = format!("round trips to {} take longer than before", name(self.layout, at));
             let evidence = vec![Evidence::Seen("it stays held until a release reaches it".to_owned())];
-            chain.push(self.finding(Kind::Network.label(), at, claim, evidence), at);
+            chain.push(self.finding(CauseKind::Network, at, claim, evidence), at);
         }
     }
 
@@ -155,7 +156,7 @@ impl Analysis<'_> {
             None => "with unlimited workers, no size is safe".to_owned(),
         });
         evidence.extend(safe.map(Evidence::Seen));
-        chain.push(self.finding("deadlock", at, format!("{pool} is deadlocked by nested use"), evidence), at)
+        chain.push(self.finding(CauseKind::Deadlock, at, format!("{pool} is deadlocked by nested use"), evidence), at)
     }
 
     /// If a pool cannot open connections to the service `to`, extends `chain` with the reason.

@@ -8,6 +8,7 @@ use models::connection::{ClientConnections, ConnectionStats, NameResolution};
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::{Analysis, caller, name};
@@ -72,7 +73,7 @@ impl<'a> Analysis<'a> {
                 let to = name(self.layout, cause.at);
                 let claim =
                     format!("the connect timeout of {limit} from {from} to {to} is shorter than a normal handshake");
-                Some(self.finding("connect timeout", cause.at, claim, Vec::new()))
+                Some(self.finding(CauseKind::ConnectTimeout, cause.at, claim, Vec::new()))
             }
             _ => None,
         }
@@ -90,11 +91,16 @@ impl<'a> Analysis<'a> {
             let claim = format!("{from} keeps using connections to unreachable replicas of {to}");
             let silent = client.is_multiplexed() && client.ping.is_none();
             let evidence = silent.then(|| Evidence::Seen("it sends no keepalive pings".to_owned()));
-            return Some(self.finding("dead connection", cause.at, claim, evidence.into_iter().collect()));
+            return Some(self.finding(CauseKind::DeadConnection, cause.at, claim, evidence.into_iter().collect()));
         }
         (stats.connect_timeouts > 0 && self.connection_cause(cause).is_none()).then(|| {
             let limit = Evidence::Seen(format!("the connect timeout is {}", client.effective_connect_timeout()));
-            self.finding("connect timeout", cause.at, format!("connections from {from} to {to} time out"), vec![limit])
+            self.finding(
+                CauseKind::ConnectTimeout,
+                cause.at,
+                format!("connections from {from} to {to} time out"),
+                vec![limit],
+            )
         })
     }
 
@@ -110,7 +116,7 @@ impl<'a> Analysis<'a> {
             Evidence::Seen(format!("its idle timeout is {timeout}{}", client_timeout.unwrap_or_default())),
             self.of_attempts(id, stats.idle_resets, "are reset by this keep-alive race"),
         ];
-        Some(self.finding("keep-alive race", at, claim, evidence))
+        Some(self.finding(CauseKind::KeepAliveRace, at, claim, evidence))
     }
 
     fn cut_at_max_age(&self, id: ServiceId) -> Option<Cause> {
@@ -118,7 +124,12 @@ impl<'a> Analysis<'a> {
         let at = Part::Service(id);
         let claim =
             format!("{} closes connections at their maximum age with requests in flight", name(self.layout, at));
-        Some(self.finding("connection age", at, claim, vec![Evidence::Seen(format!("the grace period is {grace}"))]))
+        Some(self.finding(
+            CauseKind::ConnectionAge,
+            at,
+            claim,
+            vec![Evidence::Seen(format!("the grace period is {grace}"))],
+        ))
     }
 
     fn worker_connections(&self, id: ServiceId) -> Option<Cause> {
@@ -126,7 +137,7 @@ impl<'a> Analysis<'a> {
         let at = Part::Service(id);
         let claim = format!("{} has used up its worker_connections", name(self.layout, at));
         let evidence = Evidence::Seen(format!("the limit is {limit} per replica, for clients and upstreams together"));
-        Some(self.finding("worker connections", at, claim, vec![evidence]))
+        Some(self.finding(CauseKind::WorkerConnections, at, claim, vec![evidence]))
     }
 
     /// Builds the explanation for calls that queue in the client because all its streams or connections are in use.
@@ -137,8 +148,8 @@ impl<'a> Analysis<'a> {
         let to = name(self.layout, at);
         let noun = if connections == 1 { "connection" } else { "connections" };
         let (kind, what, limit) = match self.service(id).server.max_streams.filter(|_| client.is_multiplexed()) {
-            Some(streams) => ("stream limit", "stream", format!("{connections} {noun} of {streams} streams")),
-            None => ("client connection limit", "connection", format!("{connections} {noun}")),
+            Some(streams) => (CauseKind::StreamLimit, "stream", format!("{connections} {noun} of {streams} streams")),
+            None => (CauseKind::ClientConnectionLimit, "connection", format!("{connections} {noun}")),
         };
         let waiting = self.connection_level(id, |stats| stats.waiting);
         let queued = (waiting >= 1.0).then(|| format!("{waiting:.0} calls are queued on average"));
@@ -158,7 +169,7 @@ impl<'a> Analysis<'a> {
         let at = Part::Service(id);
         let claim = format!("{from} has stale addresses for {}", name(self.layout, at));
         Some(self.finding(
-            "stale addresses",
+            CauseKind::StaleAddresses,
             at,
             claim,
             vec![Evidence::Seen(format!("it resolves the name {when}")), seen],

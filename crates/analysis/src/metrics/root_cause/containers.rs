@@ -3,7 +3,7 @@
 use gameday_spec::schema::PodContainer;
 use models::cluster::ContainerStats;
 use models::pod::container::ContainerKind;
-use models::requests::attribution::{Kind, Part};
+use models::requests::attribution::Part;
 use models::scale::Hpa;
 use models::scale::hpa::Metric;
 use models::scale::hpa::measure::Resource;
@@ -11,10 +11,11 @@ use models::self_healing;
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
-use super::{Analysis, name};
+use super::{Analysis, kinds, name};
 use crate::metrics::cpu::{starved_share, throttled_share};
 
 /// A sidecar is blamed if its wait for CPU exceeds this fraction of the CPU time used, or if it causes more than this
@@ -89,7 +90,12 @@ impl Analysis<'_> {
             name(self.layout, at),
             sidecar.name
         );
-        Some(self.finding("missing request", at, claim, vec![Evidence::Seen("FailedGetResourceMetric".to_owned())]))
+        Some(self.finding(
+            CauseKind::MissingRequest,
+            at,
+            claim,
+            vec![Evidence::Seen("FailedGetResourceMetric".to_owned())],
+        ))
     }
 
     fn unreachable_target(&self, id: ServiceId, hpa: &Hpa) -> Option<Cause> {
@@ -97,7 +103,7 @@ impl Analysis<'_> {
         let at = Part::Service(id);
         let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
         let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
-        Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
+        Some(self.finding(CauseKind::SidecarRequest, at, format!("{claim}, because {seen}"), Vec::new()))
     }
 
     /// Extends `chain` with the service's sidecar proxy if that proxy is short of CPU.
@@ -110,20 +116,23 @@ impl Analysis<'_> {
             let busy = (cpu.used / pod_seconds - proxy.usage.cpu.as_milli() as f64 / 1e3) / proxy.usable_cores();
             let (kind, claim, share, of) = match proxy.cpu_limit {
                 _ if cpu.starved > (SIGNIFICANT * cpu.used).max(cpu.throttled) => (
-                    "sidecar node cpu",
+                    CauseKind::SidecarNodeCpu,
                     format!("{title} gets too little CPU on saturated nodes"),
                     starved_share(&cpu),
                     "of the time that its threads could run, they wait for a core",
                 ),
                 Some(limit) if cpu.throttled > SIGNIFICANT * cpu.used => (
-                    "sidecar cpu limit",
+                    CauseKind::SidecarCpuLimit,
                     format!("{title} is throttled by its CPU limit of {limit}"),
                     throttled_share(&cpu),
                     "of its CPU periods are throttled",
                 ),
-                _ if busy > SATURATED => {
-                    ("sidecar saturated", format!("{title} is saturated"), busy.min(1.0), "of its capacity is in use")
-                }
+                _ if busy > SATURATED => (
+                    CauseKind::SidecarSaturated,
+                    format!("{title} is saturated"),
+                    busy.min(1.0),
+                    "of its capacity is in use",
+                ),
                 _ => return None,
             };
             Some(self.finding(kind, at, claim, vec![Evidence::Share { share, of: of.to_owned() }]))
@@ -150,7 +159,7 @@ impl Analysis<'_> {
     fn explain_egress(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let to = name(self.layout, Part::Service(id));
         let scenario = self.layout.scenario;
-        if chain.part() != Part::Service(id) || chain.root().kind != Kind::Refused.label() {
+        if chain.part() != Part::Service(id) || chain.root().kind != CauseKind::ConnectionRefused {
             return false;
         }
         let calls = &self.measure.services[usize::from(id.0)].calls.steps[self.during.clone()];
@@ -163,7 +172,7 @@ impl Analysis<'_> {
         let Some((caller, sidecar)) = found else { return false };
         let at = Part::Service(caller);
         let claim = format!("{} refuses calls to {to}", self.container_title(caller, sidecar));
-        chain.replace_root(self.finding(Kind::Refused.label(), at, claim, Vec::new()), at);
+        chain.replace_root(self.finding(CauseKind::ConnectionRefused, at, claim, Vec::new()), at);
         self.explain_own_container(chain, caller);
         true
     }
@@ -178,13 +187,13 @@ impl Analysis<'_> {
             let title = self.container_title(id, container);
             let (kind, claim, seen) = if stats.failed_startups > 0 {
                 let claim = format!("{title} does not listen yet when the main container needs it to start");
-                ("sidecar startup race", claim, format!("failed startups: {}", stats.failed_startups))
+                (CauseKind::SidecarStartupRace, claim, format!("failed startups: {}", stats.failed_startups))
             } else if is_many(stats.refused_starting) && stats.refused_starting > stats.failed_stopping {
                 let claim = format!("{title} does not listen yet when its pods get requests");
-                ("sidecar startup race", claim, format!("refused requests: {}", stats.refused_starting))
+                (CauseKind::SidecarStartupRace, claim, format!("refused requests: {}", stats.refused_starting))
             } else if is_many(stats.failed_stopping) {
                 let claim = format!("{title} stops while the main container is still serving");
-                ("sidecar shutdown race", claim, format!("failed requests: {}", stats.failed_stopping))
+                (CauseKind::SidecarShutdownRace, claim, format!("failed requests: {}", stats.failed_stopping))
             } else {
                 return None;
             };
@@ -220,7 +229,7 @@ impl Analysis<'_> {
             let seen = limit.map(|limit| format!("its memory limit is {limit}"));
             let evidence =
                 std::iter::once(format!("restarts so far: {}", whole.restarts)).chain(seen).map(Evidence::Seen);
-            Some(self.finding(&cause.label().replace('_', " "), at, claim, evidence.collect()))
+            Some(self.finding(kinds::of_termination(cause), at, claim, evidence.collect()))
         };
         self.containers(id, 1).iter().zip(&earlier).find_map(restart)
     }
@@ -236,6 +245,6 @@ impl Analysis<'_> {
         let (container, _) = then.containers(id, 0).into_iter().find(|(_, stats)| stats.blocking > 0)?;
         let state = if container.kind == ContainerKind::Init { "has not finished" } else { "is not ready" };
         let claim = format!("{} {state}", self.container_title(id, container));
-        Some(self.finding("waiting for container", Part::Service(id), claim, Vec::new()))
+        Some(self.finding(CauseKind::WaitingForContainer, Part::Service(id), claim, Vec::new()))
     }
 }

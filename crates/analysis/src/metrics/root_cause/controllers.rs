@@ -5,8 +5,9 @@
 
 use models::cluster::ReleaseId;
 use models::consensus::ConsensusGroupId;
-use models::requests::attribution::{Kind, Part};
+use models::requests::attribution::Part;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 use sim_core::root_cause::{Cause, Evidence};
@@ -15,9 +16,11 @@ use super::{Analysis, LIKELY, ranked};
 use crate::metrics::decisions::{Explained, analyses, elections, flapping};
 
 /// The kinds of cause that more replicas would remove.
-const SHORTAGES: [&str; 4] = ["overload", "cold start", "no consumer", "slow consumer"];
+const SHORTAGES: [CauseKind; 4] =
+    [CauseKind::Overload, CauseKind::ColdStart, CauseKind::NoConsumer, CauseKind::SlowConsumer];
 /// The kinds of cause that the decision of an autoscaler replaces.
-const REPLACED: [&str; 4] = ["traffic", "more traffic", "autoscaler maximum", "scale-in"];
+const REPLACED: [CauseKind; 4] =
+    [CauseKind::Traffic, CauseKind::MoreTraffic, CauseKind::AutoscalerMaximum, CauseKind::ScaleIn];
 
 /// The name of the evidence that a root cause keeps of the rise in a workload's traffic.
 pub(in crate::metrics) fn traffic_label(workload: &str) -> String {
@@ -41,13 +44,13 @@ impl Analysis<'_> {
     }
 
     fn add_scaling(&self, chain: &mut Vec<Cause>, incident: &DegradedPeriod) {
-        let Some(index) = chain.iter().rposition(|cause| SHORTAGES.contains(&cause.kind.as_str())) else { return };
+        let Some(index) = chain.iter().rposition(|cause| SHORTAGES.contains(&cause.kind)) else { return };
         let Some(id) = self.scaled_service(&chain[index]) else { return };
         let Some(mut decision) = self.scaling_cause(id, incident.harm() == Harm::Backlog) else { return };
 
-        let is_replaced = |cause: &Cause| REPLACED.contains(&cause.kind.as_str());
-        let is_root = chain[index].kind != "cold start"
-            && chain[index + 1..].iter().all(|cause| is_replaced(cause) || cause.kind == "unschedulable");
+        let is_replaced = |cause: &Cause| REPLACED.contains(&cause.kind);
+        let is_root = chain[index].kind != CauseKind::ColdStart
+            && chain[index + 1..].iter().all(|cause| is_replaced(cause) || cause.kind == CauseKind::Unschedulable);
         if !is_root {
             if let Some(Evidence::Seen(settings)) = decision.evidence.first()
                 && chain.iter().all(|cause| cause.kind != decision.kind)
@@ -58,7 +61,7 @@ impl Analysis<'_> {
         }
 
         for cause in chain.split_off(index + 1) {
-            if let ("traffic", [Evidence::Changed { before, during, .. }]) = (cause.kind.as_str(), &cause.evidence[..])
+            if let (CauseKind::Traffic, [Evidence::Changed { before, during, .. }]) = (cause.kind, &cause.evidence[..])
             {
                 decision.evidence.push(super::baseline::change(&traffic_label(&cause.at), "1/s", (*before, *during)));
             } else if cause.kind == decision.kind {
@@ -73,13 +76,19 @@ impl Analysis<'_> {
     /// Blames a flapping autoscaler for what starting and stopping pods does. Returns whether it did.
     fn add_flapping(&self, chain: &mut Vec<Cause>) -> bool {
         let root = &chain[chain.len() - 1];
-        let kinds =
-            ["overload", "autoscaler maximum", "scale-in", "warm-up", Kind::Refused.label(), Kind::Reset.label()];
-        let Some(id) = self.scaled_service(root).filter(|_| kinds.contains(&root.kind.as_str())) else { return false };
+        let kinds = [
+            CauseKind::Overload,
+            CauseKind::AutoscalerMaximum,
+            CauseKind::ScaleIn,
+            CauseKind::WarmUp,
+            CauseKind::ConnectionRefused,
+            CauseKind::ConnectionReset,
+        ];
+        let Some(id) = self.scaled_service(root).filter(|_| kinds.contains(&root.kind)) else { return false };
 
         let mut all = self.layout.pods_of(id).flat_map(|set| flapping::explain(self.layout, self.measure, set));
         let Some(found) = all.find(|found| self.overlaps(found, 0.0)) else { return false };
-        chain.pop_if(|cause| cause.kind == "autoscaler maximum");
+        chain.pop_if(|cause| cause.kind == CauseKind::AutoscalerMaximum);
         chain.push(self.decision_cause(&found, Part::Service(id)));
         true
     }
@@ -95,10 +104,10 @@ impl Analysis<'_> {
             elections::explain(self.layout, self.measure, ConsensusGroupId::Component(id), self.replication.end);
         all.retain(|found| self.overlaps(found, incident.limit_s));
 
-        let gaps = ranked(all.iter().map(|found| (found.kind, found.to.since(found.from).as_secs_f64())));
+        let gaps = ranked(all.iter().map(|found| (found.kind.label(), found.to.since(found.from).as_secs_f64())));
         let outage_s = incident.share() * self.seconds(&self.during);
         for (rank, (kind, gap_s)) in gaps.into_iter().enumerate() {
-            let found = all.iter().find(|found| found.kind == kind).expect("the kind is that of an election");
+            let found = all.iter().find(|found| found.kind.label() == kind).expect("the kind is that of an election");
             if rank == 0 && gap_s >= LIKELY * outage_s {
                 chain.push(self.decision_cause(found, Part::Component(id)));
             } else if let Some(root) = chain.last_mut() {
@@ -114,7 +123,7 @@ impl Analysis<'_> {
     /// Says what the analysis of a release did, if the release or its stalled rollout is at the root.
     fn add_analysis(&self, chain: &mut [Cause]) {
         let Some(root) = chain.last_mut() else { return };
-        let is_stalled = root.kind == "inconclusive analysis";
+        let is_stalled = root.kind == CauseKind::InconclusiveAnalysis;
 
         let log =
             self.measure.releases.log.iter().take_while(|(at, ..)| at.as_secs_f64() < self.time(self.during.start + 1));

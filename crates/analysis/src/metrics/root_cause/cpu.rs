@@ -7,6 +7,7 @@ use models::requests::attribution::Part;
 use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::Time;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::CHANGED;
@@ -48,7 +49,7 @@ impl Analysis<'_> {
         let limit = self.service(id).pod.cpu_limit.filter(|_| usage.throttled > SIGNIFICANT * usage.used)?;
         let claim = format!("{} is throttled by its CPU limit of {limit}", name(self.layout, at));
         let of = "of its CPU periods are throttled".to_owned();
-        Some(self.finding("cpu limit", at, claim, vec![Evidence::Share { share: throttled_share(&usage), of }]))
+        Some(self.finding(CauseKind::CpuLimit, at, claim, vec![Evidence::Share { share: throttled_share(&usage), of }]))
     }
 
     /// Returns a cause if the service's nodes are saturated.
@@ -58,7 +59,7 @@ impl Analysis<'_> {
         (usage.starved > (SIGNIFICANT * usage.used).max(usage.throttled)).then(|| {
             let claim = format!("the nodes of {} are out of CPU", name(self.layout, at));
             let of = "of the time that its threads could run, they wait for a core".to_owned();
-            self.finding("node cpu", at, claim, vec![Evidence::Share { share: starved_share(&usage), of }])
+            self.finding(CauseKind::NodeCpu, at, claim, vec![Evidence::Share { share: starved_share(&usage), of }])
         })
     }
 
@@ -71,7 +72,7 @@ impl Analysis<'_> {
         let share = extra / used.max(extra);
         let claim = format!("new pods of {} are still warming up", name(self.layout, at));
         let evidence = Evidence::Share { share, of: "of its CPU time is due to warm-up".to_owned() };
-        share > SIGNIFICANT && chain.push(self.finding("warm-up", at, claim, vec![evidence]), at)
+        share > SIGNIFICANT && chain.push(self.finding(CauseKind::WarmUp, at, claim, vec![evidence]), at)
     }
 
     /// Extends `chain` with a service's saturated nodes and the noisy neighbour that saturated them, if there is one.
@@ -103,7 +104,9 @@ impl Analysis<'_> {
             format!("{} is a noisy neighbour of {}", name(self.layout, at), name(self.layout, Part::Service(id)));
         let usual = if before.is_finite() { format!(", up from {before:.1}") } else { String::new() };
         let evidence = vec![Evidence::Seen(format!("it uses {during:.1} cores{usual}"))];
-        if chain.push(self.finding("noisy neighbour", at, claim, evidence), at) && !self.explain_warm_up(chain, other) {
+        if chain.push(self.finding(CauseKind::NoisyNeighbour, at, claim, evidence), at)
+            && !self.explain_warm_up(chain, other)
+        {
             let sites = self.sites_to(other);
             _ = self.earliest_first(&self.during).iter().any(|part| part.explain_load(chain, &sites));
         }

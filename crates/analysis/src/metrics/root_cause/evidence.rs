@@ -18,8 +18,8 @@ use sim_core::root_cause::{Cause, Evidence};
 use super::baseline::CHANGED;
 use super::load::AMPLIFIED;
 use super::{
-    Analysis, CERTAIN, DOMINANT_SHARE, LIKELY, Link, REPLICA_PRESENT, caller, is_overload, name, ranked, subject,
-    versioned,
+    Analysis, CERTAIN, DOMINANT_SHARE, LIKELY, Link, REPLICA_PRESENT, caller, is_overload, kinds, name, ranked,
+    subject, versioned,
 };
 use crate::metrics::component_readings::{over_time, unit_over_time};
 use crate::metrics::mean;
@@ -150,7 +150,7 @@ impl Analysis<'_> {
             evidence.extend(self.holder_evidence(degradation, workload));
         }
         Cause {
-            kind: if is_overload(degradation.kind) { "overload" } else { degradation.kind.label() }.to_owned(),
+            kind: kinds::of_degradation(degradation.kind),
             at: name(self.layout, degradation.at).to_owned(),
             claim: self.claim(degradation),
             from_s: onset.map(|step| self.time(step)),

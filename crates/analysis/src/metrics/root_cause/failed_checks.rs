@@ -16,6 +16,7 @@ use models::requests::attribution::{DegradationCause, Part};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence, Why};
 
 use super::{Analysis, CERTAIN, MENTIONED, call_graph, links, name, ranked};
@@ -68,7 +69,7 @@ pub(in crate::metrics) fn explain_check(
 
 /// A cause that is at no single service or component.
 fn placeless(claim: String, evidence: Vec<Evidence>) -> Cause {
-    Cause { kind: "measurement".to_owned(), at: String::new(), claim, from_s: None, is_certain: true, evidence }
+    Cause { kind: CauseKind::Measurement, at: String::new(), claim, from_s: None, is_certain: true, evidence }
 }
 
 /// The causes of the bad requests of `subject` in one sampling interval, with their numbers.
@@ -177,7 +178,7 @@ impl Analysis<'_> {
 
         let at = Part::Service(id);
         vec![self.finding(
-            "measurement",
+            CauseKind::Measurement,
             at,
             format!("requests spend the most time in {}", name(self.layout, at)),
             evidence,
@@ -199,7 +200,7 @@ impl Analysis<'_> {
                 .push(Evidence::Seen(format!("a request takes {busy_ms:.1} ms, of which {cpu_ms:.1} ms is CPU time")));
         }
         evidence.extend(self.endpoint_evidence(id));
-        [self.finding("measurement", at, claim, evidence)].into_iter().chain(self.limit(id)).collect()
+        [self.finding(CauseKind::Measurement, at, claim, evidence)].into_iter().chain(self.limit(id)).collect()
     }
 
     /// The longest election of a store, the consumers of a queue or a stream, or the evictions of a cache.
@@ -236,7 +237,7 @@ impl Analysis<'_> {
             }
             None => (format!("{service} has between {fewest:.0} and {most:.0} ready replicas"), Vec::new()),
         };
-        vec![self.finding("measurement", at, claim, evidence)]
+        vec![self.finding(CauseKind::Measurement, at, claim, evidence)]
     }
 
     /// The node pool that costs the most, and the services with the most replicas.

@@ -4,6 +4,7 @@ use gameday_spec::layout::Caller;
 use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Mechanism, Part};
 use models::requests::plan::SiteId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
@@ -23,22 +24,22 @@ impl Analysis<'_> {
 
         let (kind, claim, fact) = if self.was_at_work(Mechanism::NoController(id)) {
             let claim = format!("the controllers of {log} have no majority");
-            ("no controller", claim, "the brokers are also the controllers, so no partition gets a new leader")
+            (CauseKind::NoController, claim, "the brokers are also the controllers, so no partition gets a new leader")
         } else if self.was_at_work(Mechanism::OfflinePartition(id)) {
             let claim = format!("partitions of {log} have no leader");
-            ("offline partition", claim, "a leader must run, and have all committed records")
+            (CauseKind::OfflinePartition, claim, "a leader must run, and have all committed records")
         } else if self.was_at_work(Mechanism::SilentBootstrapBroker(id)) {
             let claim = format!("new clients of {log} wait for a silent broker");
-            ("silent bootstrap broker", claim, "a client tries the next broker only after `bootstrap_timeout`")
+            (CauseKind::SilentBootstrapBroker, claim, "a client tries the next broker only after `bootstrap_timeout`")
         } else if self.was_at_work(Mechanism::SaturatedDisk(id)) {
             let claim = format!("the disks of the brokers of {log} are saturated");
-            ("saturated disk", claim, "new records share `disk_rate` with the followers that catch up")
+            (CauseKind::SaturatedDisk, claim, "new records share `disk_rate` with the followers that catch up")
         } else if self.was_at_work(Mechanism::TooFewInSync(id)) {
             let claim = format!("partitions of {log} have too few replicas in sync");
-            ("too few in-sync replicas", claim, "they reject records until `min_in_sync` replicas have caught up")
+            (CauseKind::TooFewInSyncReplicas, claim, "they reject records until `min_in_sync` replicas have caught up")
         } else if self.was_at_work(Mechanism::SlowFollower(id)) {
             let claim = format!("records of {log} wait for a follower");
-            ("slow follower", claim, "a record is committed only when the followers have it")
+            (CauseKind::SlowFollower, claim, "a record is committed only when the followers have it")
         } else {
             return None;
         };
@@ -51,7 +52,7 @@ impl Analysis<'_> {
         if self.was_at_work(Mechanism::FullBuffer(id)) {
             let claim = format!("the buffers of the publishers of {} are full", name(self.layout, at));
             let shared = Evidence::Seen("a publisher has one buffer for all brokers".to_owned());
-            chain.push(self.finding("full buffer", at, claim, vec![shared]), at);
+            chain.push(self.finding(CauseKind::FullBuffer, at, claim, vec![shared]), at);
         }
 
         let host = self.callee(site);
@@ -59,13 +60,13 @@ impl Analysis<'_> {
             let at = Part::Service(host);
             let claim = format!("{} has reached its connection limit", name(self.layout, at));
             let kept = Evidence::Seen("each calling replica keeps its connections open".to_owned());
-            chain.push(self.finding(Kind::NoConnection.label(), at, claim, vec![kept]), at);
+            chain.push(self.finding(CauseKind::ConnectionLimit, at, claim, vec![kept]), at);
             return;
         }
 
         // A slow leader is also a slow follower of other partitions, so its own calls come first.
         let problem = self.partition_problem(id);
-        let is_slow = problem.as_ref().is_none_or(|cause| cause.kind == "slow follower");
+        let is_slow = problem.as_ref().is_none_or(|cause| cause.kind == CauseKind::SlowFollower);
         // After a failover, the remaining brokers can be saturated.
         let has_failed_over = self.has_ceased(Mechanism::OfflinePartition(id));
         let delay = self.kept_by(Held::Call(site)).filter(|link| match link.cause.kind {

@@ -10,6 +10,7 @@ use models::balance::Balancer;
 use models::requests::attribution::{HotSpot, Part};
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;
@@ -83,9 +84,16 @@ impl<'a> Analysis<'a> {
         let cause = match keys.first().filter(|(_, share)| *share >= LIKELY) {
             Some(&(key, share)) => {
                 let of = format!("of the requests at the saturated replicas are for key {key}");
-                self.finding("hot key", at, format!("one key of {service} is hot"), vec![Evidence::Share { share, of }])
+                self.finding(
+                    CauseKind::HotKey,
+                    at,
+                    format!("one key of {service} is hot"),
+                    vec![Evidence::Share { share, of }],
+                )
             }
-            None => self.finding("uneven load", at, format!("the keys of {service} load it unevenly"), Vec::new()),
+            None => {
+                self.finding(CauseKind::UnevenLoad, at, format!("the keys of {service} load it unevenly"), Vec::new())
+            }
         };
         chain.push(cause, at)
     }
@@ -104,7 +112,7 @@ impl<'a> Analysis<'a> {
             seconds => format!("{:.0} ms", (1e3 * seconds).ceil()),
         };
         let evidence = vec![Evidence::Seen(format!("each of its requests takes about {each}")), endpoint.evidence()];
-        chain.push(self.finding("expensive endpoint", at, claim, evidence), at)
+        chain.push(self.finding(CauseKind::ExpensiveEndpoint, at, claim, evidence), at)
     }
 
     pub(super) fn endpoint_evidence(&self, id: ServiceId) -> Option<Evidence> {

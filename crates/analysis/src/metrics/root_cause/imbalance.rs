@@ -9,6 +9,7 @@ use models::connection::BalancingLayer;
 use models::requests::attribution::Part;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
@@ -54,7 +55,7 @@ impl Analysis<'_> {
             true => format!("load does not reach the new replicas of {service}"),
             false => format!("load is uneven across the replicas of {service}"),
         };
-        Some(self.finding("uneven load", at, claim, evidence))
+        Some(self.finding(CauseKind::UnevenLoad, at, claim, evidence))
     }
 
     /// Returns a cause if only some replicas have long queues, although none is idle or slow.
@@ -67,7 +68,7 @@ impl Analysis<'_> {
             && self.overloaded(id).is_none();
         let at = Part::Service(id);
         let claim = format!("load is uneven across the replicas of {}", name(self.layout, at));
-        is_uneven.then(|| self.finding("uneven load", at, claim, Vec::new()))
+        is_uneven.then(|| self.finding(CauseKind::UnevenLoad, at, claim, Vec::new()))
     }
 
     /// Finds the setting that restricts a service's main caller to only some of the service's replicas.
@@ -92,7 +93,7 @@ impl Analysis<'_> {
             let unconnected =
                 (unconnected >= REPLICA_PRESENT).then(|| format!("{} have no connection", of_ready(unconnected)));
             let evidence = unconnected.into_iter().chain([age]).map(Evidence::Seen).collect();
-            return Some(Cause { is_certain, ..self.finding("pinned connections", at, claim, evidence) });
+            return Some(Cause { is_certain, ..self.finding(CauseKind::PinnedConnections, at, claim, evidence) });
         }
         let unresolved = self.connection_level(id, |stats| stats.unresolved);
         if unresolved >= REPLICA_PRESENT {
@@ -106,6 +107,6 @@ impl Analysis<'_> {
         let locality = service.routing.locality.filter(|_| matches!(caller, Caller::Service(_)))?;
         let claim = format!("same-zone routing keeps calls from {from} on the replicas of {to} in the caller's zone");
         let evidence = vec![Evidence::Seen(format!("`{locality:?}` ignores their load"))];
-        Some(Cause { is_certain, ..self.finding("same-zone routing", at, claim, evidence) })
+        Some(Cause { is_certain, ..self.finding(CauseKind::SameZoneRouting, at, claim, evidence) })
     }
 }

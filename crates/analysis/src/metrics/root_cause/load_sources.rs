@@ -14,12 +14,13 @@ use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric_value::Better;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::change;
 use super::chain::Chain;
-use super::{Analysis, name, ranked, versioned};
+use super::{Analysis, kinds, name, ranked, versioned};
 use crate::metrics::component_readings::over_time;
 
 /// A backlog must have at least this many messages to be blamed for a rise in calls.
@@ -82,8 +83,8 @@ impl Analysis<'_> {
         let rate = |steps: &Range<usize>| self.calls(&sites, steps);
         let at = self.layout.caller(Caller::Workload(id)).to_owned();
         let (kind, claim) = match self.layout.scenario.workloads[usize::from(id.0)].clients {
-            Some(_) => ("reconnects", format!("many clients of {at} connect at once")),
-            None => ("traffic", format!("traffic from {at} has increased")),
+            Some(_) => (CauseKind::Reconnects, format!("many clients of {at} connect at once")),
+            None => (CauseKind::Traffic, format!("traffic from {at} has increased")),
         };
         let evidence = vec![change("request rate", "1/s", (self.before(rate), self.settled(&rate)))];
         // Keep the root cause's location at the overloaded service or component, because a location (`Part`) cannot be
@@ -93,7 +94,9 @@ impl Analysis<'_> {
 
     /// Raises the evidence of a rise in traffic to the peak of the whole incident. The chain saw only its start.
     pub(super) fn show_whole_rise(&self, chain: &mut [Cause]) {
-        let Some(Cause { at, evidence, .. }) = chain.iter_mut().find(|cause| cause.kind == "traffic") else { return };
+        let Some(Cause { at, evidence, .. }) = chain.iter_mut().find(|cause| cause.kind == CauseKind::Traffic) else {
+            return;
+        };
         let [Evidence::Changed { during, .. }] = &mut evidence[..] else { return };
 
         let steps = &self.measure.workloads[usize::from(self.layout.workload(at).0)].steps[self.during.clone()];
@@ -118,11 +121,14 @@ impl Analysis<'_> {
         if is_catching_up {
             let claim = format!("{} works off its queue", name(self.layout, at));
             let explain = |chain: &mut Chain| earlier.extend_by_any(chain, earlier.first_causes(&self.sites_to(id)));
-            return chain.push_if(self.finding("backlog", at, claim, evidence), at, &explain);
+            return chain.push_if(self.finding(CauseKind::Backlog, at, claim, evidence), at, &explain);
         }
         let version = self.new_version(id);
         let claim = format!("{} calls {callee} more often per request", versioned(self.layout, at, version));
-        chain.push(Cause { is_certain: version.is_some(), ..self.finding("more calls", at, claim, evidence) }, at)
+        chain.push(
+            Cause { is_certain: version.is_some(), ..self.finding(CauseKind::MoreCalls, at, claim, evidence) },
+            at,
+        )
     }
 
     /// Extends `chain` with the reason why a queue or stream delivers more messages than before: a backlog, or more
@@ -144,7 +150,7 @@ impl Analysis<'_> {
         let waited = Evidence::Seen(format!("{:.0} messages were waiting", size(&peak)));
         let claim = format!("{by} drains the backlog of {queue}");
         let cause = self.finding(
-            "backlog",
+            CauseKind::Backlog,
             consumer,
             claim,
             vec![change("its message rate", "1/s", (rates.0, self.settled(&|steps| self.calls(sites, steps)))), waited],
@@ -175,12 +181,14 @@ impl Analysis<'_> {
         let to = name(self.layout, callee);
         if how == Repeat::Shadow {
             let claim = format!("{} receives shadow traffic", versioned(self.layout, callee, None));
-            return chain
-                .push(self.finding(how.label(), callee, claim, vec![change("its rate", "1/s", rates)]), callee);
+            return chain.push(
+                self.finding(kinds::of_repeat(how), callee, claim, vec![change("its rate", "1/s", rates)]),
+                callee,
+            );
         }
         let claim = format!("{from} repeats its calls to {to}");
         let evidence = vec![change(&format!("the rate of {}", how.label()), "1/s", rates)];
-        let cause = Cause { at: from.to_owned(), ..self.finding(how.label(), callee, claim, evidence) };
+        let cause = Cause { at: from.to_owned(), ..self.finding(kinds::of_repeat(how), callee, claim, evidence) };
         let wider = self.over(self.lead_up(self.during.start).start..self.during.end);
         chain.push_if(cause, callee, &|chain| wider.extend_by_any(chain, wider.first_causes(&[site])))
     }

@@ -4,6 +4,7 @@ use models::component::ComponentId;
 use models::gitops::Drift;
 use models::requests::attribution::{Kind, Mechanism, Part};
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
@@ -38,10 +39,10 @@ impl Analysis<'_> {
         let database = name(self.layout, at);
         let (kind, claim, fact) = if self.was_at_work(Mechanism::FailedStaleRead(id)) {
             let claim = format!("reads of {database} fail on replicas that lack an acknowledged write");
-            ("replica lag", claim, "a `fresh_read` fails if it is stale")
+            (CauseKind::ReplicaLag, claim, "a `fresh_read` fails if it is stale")
         } else if self.was_at_work(Mechanism::IsolatedPrimary(id)) {
             let claim = format!("a primary of {database} refuses writes, because it reaches too few other replicas");
-            ("isolated primary", claim, "a failover could lose those writes")
+            (CauseKind::IsolatedPrimary, claim, "a failover could lose those writes")
         } else {
             return false;
         };
@@ -54,7 +55,7 @@ impl Analysis<'_> {
         let claim =
             format!("writes to {} wait for `synchronous` followers, and too few are there", name(self.layout, at));
         self.was_at_work(Mechanism::NoSynchronousFollower(id))
-            && chain.push(self.finding("no synchronous follower", at, claim, Vec::new()), at)
+            && chain.push(self.finding(CauseKind::NoSynchronousFollower, at, claim, Vec::new()), at)
     }
 
     /// Extends `chain` if the database on a service cannot fail over for lack of votes.
@@ -67,7 +68,7 @@ impl Analysis<'_> {
 
         let claim = format!("{} cannot fail over, because no majority is left to agree on it", name(self.layout, at));
         let voters = Evidence::Seen("the Sentinels vote, or the masters of a Redis Cluster".to_owned());
-        chain.push(self.finding("no majority", at, claim, vec![voters]), at)
+        chain.push(self.finding(CauseKind::NoMajority, at, claim, vec![voters]), at)
     }
 
     /// Extends `chain` if the queries of a database wait behind a migration.
@@ -80,7 +81,7 @@ impl Analysis<'_> {
         let at = Part::Component(id);
         let [database, holder] = [at, Part::Service(holder)].map(|part| name(self.layout, part));
         let claim = format!("a migration of {database} waits for a transaction of {holder}, and blocks later queries");
-        chain.push(self.finding("lock queue", at, claim, Vec::new()), at)
+        chain.push(self.finding(CauseKind::LockQueue, at, claim, Vec::new()), at)
     }
 
     /// Extends `chain` if a database rejects writes because clients still send them to its former primary.
@@ -89,7 +90,7 @@ impl Analysis<'_> {
         let claim = format!("clients keep writing to the former primary of {}", name(self.layout, at));
         let evidence = vec![Evidence::Seen("it is read-only since the failover".to_owned())];
         self.was_at_work(Mechanism::FormerPrimary(id))
-            && chain.push(self.finding("former primary", at, claim, evidence), at)
+            && chain.push(self.finding(CauseKind::FormerPrimary, at, claim, evidence), at)
     }
 
     /// Extends `chain` if the clients of a store wait for a member that cannot respond, or for the network.
@@ -101,19 +102,19 @@ impl Analysis<'_> {
                 let claim = format!("a member of {store} needs one snapshot after another");
                 let evidence =
                     "the leader compacts its log, except for `group.raft.trailing` entries, before each is restored";
-                Some(self.finding("snapshot loop", at, claim, vec![Evidence::Seen(evidence.to_owned())]))
+                Some(self.finding(CauseKind::SnapshotLoop, at, claim, vec![Evidence::Seen(evidence.to_owned())]))
             }
             Mechanism::IsolatedMember(of) if of == id => {
                 let claim = format!("clients keep using a member of {store} that is cut off from the leader");
-                Some(self.finding("isolated member", at, claim, Vec::new()))
+                Some(self.finding(CauseKind::IsolatedMember, at, claim, Vec::new()))
             }
             Mechanism::PowerlessMember(of) if of == id => {
                 let claim = format!("clients keep using a member of {store} whose machine is down");
                 let evidence = Evidence::Seen("with `RoundRobin`, they have no keepalive".to_owned());
-                Some(self.finding("dead member", at, claim, vec![evidence]))
+                Some(self.finding(CauseKind::DeadMember, at, claim, vec![evidence]))
             }
             Mechanism::PausedMember(of) if of == id => Some(self.finding(
-                "paused member",
+                CauseKind::PausedMember,
                 at,
                 format!("clients keep using a paused member of {store}"),
                 Vec::new(),
@@ -139,11 +140,11 @@ impl Analysis<'_> {
         self.mechanism(|own| match own {
             Mechanism::MissingMetric { scaled, source } if scaled == id => {
                 let claim = format!("the autoscaler of {service} gets no metric from {}", name(self.layout, source));
-                Some(self.finding("missing metric", source, claim, Vec::new()))
+                Some(self.finding(CauseKind::MissingMetric, source, claim, Vec::new()))
             }
             Mechanism::HiddenBacklog(scaled) if scaled == id => {
                 let claim = format!("the autoscaler of {service} does not count the messages that its pods prefetch");
-                Some(self.finding("hidden backlog", at, claim, Vec::new()))
+                Some(self.finding(CauseKind::HiddenBacklog, at, claim, Vec::new()))
             }
             _ => None,
         })
@@ -160,7 +161,7 @@ impl Analysis<'_> {
         let at = Part::Service(id);
         let claim = format!("the manifest of {} sets `replicas` beside an autoscaler", name(self.layout, at));
         let reset = reset.filter(|_| self.layout.scenario.is_scaled(self.service(id)));
-        reset.is_some_and(|seen| chain.push(self.finding("replicas reset", at, claim, vec![seen]), at))
+        reset.is_some_and(|seen| chain.push(self.finding(CauseKind::ReplicasReset, at, claim, vec![seen]), at))
     }
 
     /// Extends `chain` if the OOM kills of a service came from its node and not from its own limit.
@@ -172,7 +173,7 @@ impl Analysis<'_> {
         by.is_some_and(|at| {
             let claim =
                 format!("{} fills the memory of its node before the kubelet can evict it", name(self.layout, at));
-            chain.push(self.finding("node out of memory", at, claim, Vec::new()), at)
+            chain.push(self.finding(CauseKind::NodeOutOfMemory, at, claim, Vec::new()), at)
         })
     }
 }

@@ -17,6 +17,7 @@ use std::ops::Range;
 
 use models::requests::attribution::{Held, Part};
 use models::requests::plan::SiteId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 use sim_core::root_cause::{Cause, Evidence, Why};
@@ -114,7 +115,7 @@ impl Finding {
 }
 
 impl Analysis<'_> {
-    fn found(&self, kind: &str, at: Part, claim: String) -> Finding {
+    fn found(&self, kind: CauseKind, at: Part, claim: String) -> Finding {
         Finding { cause: self.finding(kind, at, claim, Vec::new()), at: Some(at) }
     }
 

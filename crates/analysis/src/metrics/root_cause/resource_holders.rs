@@ -9,6 +9,7 @@ use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::requests::attribution::Part;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;
@@ -17,7 +18,7 @@ use crate::metrics::incidents::component_signals::Readings;
 use crate::metrics::mean;
 
 /// The kind of the cause that names the service whose pods preempt others.
-pub(in crate::metrics) const PREEMPTION: &str = "preemption";
+pub(in crate::metrics) const PREEMPTION: CauseKind = CauseKind::Preemption;
 /// The usual replica count of a holder is its lowest in this many seconds before a period.
 const LOOKBACK: f64 = 300.0;
 /// The evidence lists at most this many pools.
@@ -91,7 +92,7 @@ impl Analysis<'_> {
             let sum = format!("{peak:.0} pods with {} connections each exceed the limit of {limit}", pool.size);
             let exceeds = |pods: f64| pods * pool.size as f64 > f64::from(limit);
             (exceeds(peak) && !exceeds(before))
-                .then(|| (self.finding("pool size", at, claim, vec![Evidence::Seen(sum)]), at))
+                .then(|| (self.finding(CauseKind::PoolSize, at, claim, vec![Evidence::Seen(sum)]), at))
         };
         let found = pools_of(self.layout, self.measure, server, &self.during).into_iter().find_map(multiplied);
         found.is_some_and(|(cause, at)| chain.push(cause, at))

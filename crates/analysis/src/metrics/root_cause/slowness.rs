@@ -10,6 +10,7 @@ use models::cluster::ReplicaSetId;
 use models::requests::attribution::{DegradationCause, Kind, Part};
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Cause;
 
 use super::baseline::CHANGED;
@@ -76,7 +77,7 @@ impl Analysis<'_> {
         let at = Part::Service(id);
         let claim = format!("{} is slower than before", versioned(self.layout, at, self.new_version(id)));
         let evidence = self.service_time_evidence(id, &self.during).into_iter().collect();
-        Some((id, Cause { is_certain: false, ..self.finding("slower", at, claim, evidence) }))
+        Some((id, Cause { is_certain: false, ..self.finding(CauseKind::Slower, at, claim, evidence) }))
     }
 
     /// Finds a version of the service that serves requests during the analysed period, but served none for most of the

@@ -3,38 +3,43 @@
 use std::collections::BTreeMap;
 
 use gameday_engine::measure::Measure;
-use gameday_engine::measure::causes::{BadRequests, StepCauses};
+use gameday_engine::measure::causes::StepCauses;
 use gameday_spec::layout::{Caller, Layout};
 use models::requests::attribution::{Kind, Part};
+use sim_core::logs::FirstCause;
 use sim_core::order::Order;
-use sim_core::results::{Group, Series, Table};
+use sim_core::results::{Group, Series};
 
 use super::{caller, name, ranked, versioned};
 
 /// The time series shows at most this many of the most frequent causes.
 const CURVES: usize = 6;
 
-/// Builds a table that counts failed and slow requests by their originating cause, most frequent cause first.
-pub(in crate::metrics) fn table(layout: &Layout<'_>, measure: &Measure) -> Table {
-    let mut rows: BTreeMap<[String; 4], (BadRequests, f64, f64)> = BTreeMap::new();
+/// Counts failed and slow requests by their originating cause, most frequent cause first.
+pub(crate) fn first_causes(layout: &Layout<'_>, measure: &Measure) -> Vec<FirstCause> {
+    let mut all = BTreeMap::new();
     for (seen, step) in measure.causes.iter().zip(&measure.run.steps) {
-        let from = step.end.as_secs_f64() - step.length.as_secs_f64();
-        let to = step.end.as_secs_f64();
         for ((cause, (workload, _)), bad) in &seen.bad {
+            let at = versioned(layout, cause.at, cause.version);
+            let caller = caller(layout, cause);
             let workload = layout.caller(Caller::Workload(*workload));
-            let key =
-                [cause.kind.label(), &versioned(layout, cause.at, cause.version), caller(layout, cause), workload]
-                    .map(str::to_owned);
-            let (sum, _, last) = rows.entry(key).or_insert((BadRequests::default(), from, to));
-            (sum.failed, sum.late, *last) = (sum.failed + bad.failed, sum.late + bad.late, to);
+            let sum = all.entry((cause.kind.label(), at.clone(), caller, workload)).or_insert_with(|| FirstCause {
+                cause: cause.kind.label(),
+                at,
+                caller: caller.to_owned(),
+                workload: workload.to_owned(),
+                from_s: step.end.as_secs_f64() - step.length.as_secs_f64(),
+                ..FirstCause::default()
+            });
+            sum.failed += bad.failed;
+            sum.late += bad.late;
+            sum.to_s = step.end.as_secs_f64();
         }
     }
-    let mut rows: Vec<_> = rows.into_iter().collect();
-    rows.order_by(|(_, (a, ..)), (_, (b, ..))| b.all().total_cmp(&a.all()));
-    let rows = rows.into_iter().map(|(key, (bad, from, to))| {
-        [key, [bad.failed.to_string(), bad.late.to_string(), format!("{from:.3}"), format!("{to:.3}")]].concat()
-    });
-    Table::new("causes", "cause,at,caller,workload,failed,late,from_s,to_s", rows.collect())
+
+    let mut all = Vec::from_iter(all.into_values());
+    all.order_by(|a, b| (b.failed + b.late).cmp(&(a.failed + a.late)));
+    all
 }
 
 /// Builds a time series of the most frequent causes of failed or slow requests. Returns `None` if there were no such

@@ -12,6 +12,7 @@ use models::rollout::Phase;
 use models::self_healing::{Affected, Cause, Recovery};
 use models::service::ServiceId;
 use models::traffic::Arrivals;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::root_cause::Evidence;
 use sim_core::trigger::Event;
@@ -302,7 +303,7 @@ impl Ranking<'_> {
         let layout = self.scope.layout;
         // Unless new pods refuse connections, a scale-out is a response to an incident and not its trigger.
         let root = scope.incident.why.chain.iter().rfind(|cause| cause.kind != flapping::KIND);
-        let refuses_connections = root.is_some_and(|cause| cause.kind == Kind::Refused.label());
+        let refuses_connections = root.is_some_and(|cause| cause.kind == CauseKind::ConnectionRefused);
 
         for (at, scaling) in &scope.replication.measure.cluster.scalings.0 {
             let pods = &layout.pods[usize::from(scaling.replica_set.0)];

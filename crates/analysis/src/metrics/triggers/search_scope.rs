@@ -9,6 +9,7 @@ use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Part};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
 
@@ -144,7 +145,7 @@ impl<'a> Scope<'a> {
 
     /// Whether the root cause is that a client has stale addresses for the service with this name.
     pub(super) fn has_stale_addresses(&self, service: &str) -> bool {
-        self.incident.why.chain.last().is_some_and(|root| root.kind == "stale addresses" && root.at == service)
+        self.incident.why.chain.last().is_some_and(|root| root.kind == CauseKind::StaleAddresses && root.at == service)
     }
 
     /// Whether the causal chain shows that pods of one of `services` preempt others.
@@ -226,18 +227,18 @@ impl<'a> Scope<'a> {
         let chain = &self.incident.why.chain;
         for (index, cause) in chain.iter().enumerate() {
             let place = if index + 1 == chain.len() { Involvement::Root } else { Involvement::Chain };
-            let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind);
-            let kind = kind.or(match cause.kind.as_str() {
-                "overload" | "cold start" => Some(Kind::Queue),
+            let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind.label());
+            let kind = kind.or(match cause.kind {
+                CauseKind::Overload | CauseKind::ColdStart => Some(Kind::Queue),
                 // Treat stale addresses as missing replicas, because addresses go stale when pods are replaced.
-                "stale addresses" => Some(Kind::NoBackend),
-                "no primary" => Some(Kind::NoBackend),
+                CauseKind::StaleAddresses => Some(Kind::NoBackend),
+                CauseKind::NoPrimary => Some(Kind::NoBackend),
                 _ => None,
             });
             for part in self.mark_named(&cause.at, place) {
                 self.symptoms.extend(kind.map(|kind| (part, kind)));
                 // Add the store that holds the leader lease: no request uses it, but the primary depends on it.
-                if let (Part::Service(id), "no primary") = (part, cause.kind.as_str())
+                if let (Part::Service(id), CauseKind::NoPrimary) = (part, cause.kind)
                     && let Some(store) = lease_store(self.layout, id)
                 {
                     self.mark(Part::Component(store), Involvement::Chain);

@@ -1,5 +1,6 @@
 //! Tests that an alert does not count as detecting an incident if it would also fire without the fault.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::{Notice, Results, Verdict};
 
 use super::{ERRORS, outcomes, run};

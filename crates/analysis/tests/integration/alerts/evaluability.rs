@@ -59,7 +59,7 @@ fn rules_are_evaluated_despite_missing_metrics_in_or_and_on_the_right_of_unless(
     GoneOrDown silent a part was not evaluated: metric heartbeat is not simulated
     ");
     let partial: Vec<String> =
-        results.alert_rules().into_iter().filter(|rule| rule.partial).map(|rule| rule.alert).collect();
+        results.logs.alert_rules.clone().into_iter().filter(|rule| rule.partial).map(|rule| rule.alert).collect();
     assert_eq!(partial, ["Either", "Neither", "GoneOrDown"]);
 }
 

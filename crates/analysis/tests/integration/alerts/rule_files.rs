@@ -1,5 +1,7 @@
 //! Tests the supported forms of Prometheus rule files. A file is valid if promtool accepts it.
 
+use gameday_test_support::WrittenTables;
+
 use super::{ERRORS, file, load, outcomes, run};
 use crate::support::fixtures::alerts::BUNDLE;
 
@@ -86,7 +88,7 @@ fn the_limit_and_query_offset_of_a_rule_group_are_applied() {
     let each_pod = "{ alert: Pod, expr: 'sum by (instance) (http_requests_total{code=\"500\"}) > 0' }";
     let with = |setting: &str| {
         let text = file(&[each_pod]).replace("  rules:", &format!("  {setting}\n  rules:"));
-        crate::support::simulate(&load(&text, &[]).unwrap()).alert_rules().remove(0)
+        crate::support::simulate(&load(&text, &[]).unwrap()).logs.alert_rules.remove(0)
     };
     assert_eq!(with("query_offset: 1m").fired_s, with("limit: 2").fired_s.map(|seconds| seconds + 60.0));
     assert_eq!(with("limit: 1").reason, "evaluation failed: 2 results exceed the group's limit of 1");

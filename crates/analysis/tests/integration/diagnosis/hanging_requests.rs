@@ -5,6 +5,7 @@ mod check_windows;
 mod false_alarms;
 mod health_timeline;
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::{DegradedPeriod, Results};
 
 use super::run;

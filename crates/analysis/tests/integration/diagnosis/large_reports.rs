@@ -167,15 +167,15 @@ fn reports_of_two_hundred_services_list_the_root_cause_first_for_every_topology(
 fn service_component_and_workload_tables_list_root_causes_first() {
     let mut results = large(Shape::Queues);
     let cause = |at: &str| Cause {
-        kind: "overload".to_owned(),
+        kind: sim_core::cause_kind::CauseKind::Overload,
         at: at.to_owned(),
         claim: format!("{at} is saturated"),
         from_s: None,
         is_certain: true,
         evidence: Vec::new(),
     };
-    let release = vec![vec!["service-150".to_owned(), "service-150 v2".to_owned()]];
-    results.tables.push(sim_core::results::Table::new("releases", "service,release", release));
+    let (service, version) = ("service-150".to_owned(), "service-150 v2".to_owned());
+    results.logs.releases.push(sim_core::logs::ReleaseEvent { service, version, ..Default::default() });
     let template = super::run("forty", &[]).troubles.remove(0);
     let incident = |harm: Harm, subject: &str, chain: &[&str]| {
         let mut incident = template.clone();

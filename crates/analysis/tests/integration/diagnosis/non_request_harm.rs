@@ -101,7 +101,7 @@ fn diagnosis_traces_a_rebalance_loop_to_the_poll_interval_or_a_slow_consumer() {
     let slow = fault("Slow(10.0)", "worker");
     let repeats = incident("rebalance-loop", &[&slow], Harm::Redelivery);
     assert_eq!((repeats.size(), repeats.to_s), (14_775, None));
-    assert!(repeats.why.chain.iter().any(|cause| cause.kind == "poll interval"), "{repeats:?}");
+    assert!(repeats.why.chain.iter().any(|cause| cause.kind.label() == "poll interval"), "{repeats:?}");
     assert_root(&repeats, "worker", "slow");
 }
 
@@ -148,7 +148,7 @@ fn stale_reads_are_an_incident_only_above_their_normal_rate() {
 fn diagnosis_traces_lost_writes_to_the_failover() {
     let cut = r#"faults=[(what: Partition, from: (service: "db", pod: 0), target: (service: "db"), when: At("1min"))]"#;
     let lost = incident("replicas", &[cut], Harm::LostWrites);
-    assert_eq!(lost.why.chain[0].kind, "failover");
+    assert_eq!(lost.why.chain[0].kind.label(), "failover");
     assert_root(&lost, "db", "replication");
 }
 
@@ -260,7 +260,7 @@ fn a_control_plane_outage_that_delays_only_other_commands_does_not_block_a_rollo
     assert!(blocked("", r#"rollout: Canary(steps: [SetWeight(25), Pause("30min")])"#).is_empty());
     let stalls = blocked(r#"startup: "5h""#, "");
     assert!(stalls.iter().any(|incident| incident.from_s < Some(121.0)), "{stalls:?}");
-    assert!(stalls.iter().all(|incident| incident.why.chain[0].kind == "no progress"), "{stalls:?}");
+    assert!(stalls.iter().all(|incident| incident.why.chain[0].kind.label() == "no progress"), "{stalls:?}");
 }
 
 #[test]

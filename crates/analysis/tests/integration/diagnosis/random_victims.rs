@@ -29,5 +29,5 @@ fn a_repeated_fault_triggers_an_incident_with_its_first_injection() {
         faults: [(what: Crash, target: (count: 1), when: Times(["2min", "160s", "200s"]))]"#,
     );
 
-    assert_eq!(results.triggers()[0].events[0].at_s, 120.0);
+    assert_eq!(results.triggers[0].events[0].at_s, 120.0);
 }

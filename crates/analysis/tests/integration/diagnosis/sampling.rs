@@ -1,5 +1,6 @@
 //! Tests that diagnoses and pod states do not depend on the sampling interval.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 use super::controllers::simulate;
@@ -8,7 +9,7 @@ use crate::support;
 /// The kind and the place of the worst incident's root cause, and the paths of its triggers.
 fn diagnosis(results: &Results) -> String {
     let root = results.troubles.first().and_then(|incident| incident.why.chain.last());
-    let triggers = results.triggers().into_iter().take(1).flat_map(|found| found.events).map(|event| event.path);
+    let triggers = results.triggers.iter().take(1).flat_map(|found| &found.events).map(|event| event.path.clone());
     format!("{:?} after {:?}", root.map(|cause| (&cause.kind, &cause.at)), Vec::from_iter(triggers))
 }
 

@@ -1,5 +1,6 @@
 //! Tests the failover, persistence and disk behaviour of etcd, Patroni and Redis.
 
+use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 
 use crate::support::incident_scenarios::{path, run};
@@ -16,7 +17,7 @@ fn assert_between(value: f64, low: f64, high: f64) {
 
 /// The pods that were elected, in order, with the time in seconds.
 fn elected(results: &Results) -> Vec<(&str, f64)> {
-    let journal = results.tables.iter().filter(|table| table.name == "journal");
+    let journal = results.tables().iter().filter(|table| table.name == "journal");
     let rows = journal.flat_map(|table| &table.rows).filter(|row| row[1] == "elected");
     rows.map(|row| (row[2].as_str(), row[0].parse().expect("a time in seconds"))).collect()
 }

@@ -1,5 +1,6 @@
 //! Tests that GitOps controllers revert manual changes to the cluster, and apply the changes that are committed to Git.
 
+use gameday_test_support::WrittenTables;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
 
@@ -83,7 +84,7 @@ fn repeated_gitops_redeployment_is_reported_as_a_blocked_rollout() {
     let rollout = r#"services.shop.rollout=Rolling(undo: true, max_unavailable: 0, progress_deadline: "1min")"#;
     let looping = |more: &[&str]| {
         let mut incidents = run(&[&[release, rollout], more].concat()).troubles;
-        incidents.retain(|incident| incident.why.chain.last().is_some_and(|root| root.kind == "gitops loop"));
+        incidents.retain(|incident| incident.why.chain.last().is_some_and(|root| root.kind.label() == "gitops loop"));
         incidents.pop()
     };
     let endless = looping(&[]).unwrap();
@@ -107,7 +108,7 @@ fn a_release_that_the_controller_cannot_apply_is_blocked() {
         let mut incidents = run(&[&[V2], overrides].concat()).troubles.into_iter();
         incidents
             .find(|incident| incident.harm() == Harm::BlockedRollout)
-            .map(|incident| (incident.from_s, incident.why.chain[0].kind.clone()))
+            .map(|incident| (incident.from_s, incident.why.chain[0].kind.label().to_owned()))
     };
     let action =
         |at: &str, via: &str| format!(r#"actions=[(do: Scale(service: "shop", to: 5), when: At("{at}"), via: {via})]"#);

@@ -1,6 +1,8 @@
 //! Tests scenarios with one cluster per region. A decision must wait only for the control plane of the region that it
 //! changes.
 
+use gameday_test_support::WrittenTables;
+
 use crate::support;
 
 const EUROPE_WITHOUT_QUORUM: &str =

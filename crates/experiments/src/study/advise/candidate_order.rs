@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gameday_spec::layout::Layout;
 use gameday_spec::schema::{Scenario, Step, split_reference, walk};
 use gameday_spec::text::key;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric;
 use sim_core::metric_value::Better;
 use sim_core::order::Order;
@@ -57,7 +58,7 @@ pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
     let everywhere = overrides(&scenario.retries_everywhere());
     let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);
-    let is_starved = causes.any(|cause| cause.kind == "node cpu");
+    let is_starved = causes.any(|cause| cause.kind == CauseKind::NodeCpu);
     // If the root cause is a workload, also treat the nearest service or component in the causal chain as a root cause,
     // because no candidate changes the traffic.
     let root = chain.iter().position(|name| !scenario.workloads.contains_key(name)).unwrap_or(0);

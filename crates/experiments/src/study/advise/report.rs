@@ -11,7 +11,6 @@ use crate::study::Plan;
 
 /// The ranking of the candidate changes, with the evidence that they are safe.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Recommendation {
     /// The ranking.
     pub advice: Advice,
@@ -95,7 +94,6 @@ pub struct Mitigation {
 
 /// The checks and the harm of one configuration, over all its replications.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Outcome {
     /// The verdict of `gameday run` with [`run_replications`](Outcome::run_replications).
     pub verdict: Verdict,
@@ -134,7 +132,6 @@ impl Outcome {
 
 /// One of the scenario's checks, in one configuration.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct CheckResult {
     /// The name of the check, with its window unless that is the whole run.
     pub name: String,
@@ -156,7 +153,6 @@ pub struct CheckResult {
 
 /// A cost that replica-hours do not include.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ExtraCost {
     /// Each replica may use more CPU.
     Cpu,
@@ -179,7 +175,6 @@ impl ExtraCost {
 
 /// A candidate that is not recommended, whatever its effect on the goal.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Rejection {
     /// The description of the change.
     pub change: String,
@@ -195,7 +190,6 @@ pub struct Rejection {
 
 /// Why a candidate was rejected.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Reason {
     /// The changed scenario is invalid. Holds the first error.
     Invalid(String),
@@ -252,7 +246,6 @@ impl Reason {
 
 /// The mean of a check or of a kind of harm, without and with a change, on identical traffic.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Shift {
     /// The name of the check, the harm or the metric.
     pub name: String,

@@ -98,7 +98,7 @@ fn a_harmless_event_is_inferred_as_the_trigger_in_at_most_2_percent_of_generated
     let is_blamed = |seed: &&u64| {
         let case = Case::generate(**seed);
         let decoy = decoy(&case);
-        let all = simulate(&case.load(&case.harmed)).triggers();
+        let all = simulate(&case.load(&case.harmed)).triggers;
         let named: Vec<_> = all.iter().map(|found| found.events.first().map(|event| &event.description)).collect();
         let is_blamed = all.iter().flat_map(|found| &found.events).any(|event| event.path == decoy);
         eprintln!("seed {seed}: {}: {named:?}{}", case.change, if is_blamed { " (decoy)" } else { "" });

@@ -1,5 +1,7 @@
 //! Tests the import of a dump, and of the platform's pods. The recordings in `tests/reality/cluster` have real dumps.
 
+use gameday_test_support::WrittenTables;
+
 use super::*;
 
 fn node(name: &str, zone: &str, spec: &str) -> String {

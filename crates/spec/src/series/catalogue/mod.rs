@@ -8,7 +8,6 @@ use super::Part;
 /// The exporter of a metric. All request metrics of one exporter build their labels from the same sample fields, such
 /// as the pod and the status code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Source {
     /// Prometheus itself, which generates series such as `up` for each pod that it scrapes.
     Target,

@@ -97,7 +97,6 @@ pub enum Metric {
 
 /// A CPU or memory metric of an HPA.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct ResourceMetric<'a> {
     /// The settings field that defines this metric, such as `cpu` or `metrics[0]`. Empty for the default metric.
     pub field: String,

@@ -2,11 +2,12 @@
 
 use gameday_spec::layout::Caller;
 use models::component::{Component, ComponentId, HarmSignal};
-use models::requests::attribution::{Kind, Part};
+use models::requests::attribution::Part;
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::harm::Harm;
 use sim_core::root_cause::Evidence;
 
@@ -79,14 +80,14 @@ impl<'a> Analysis<'a> {
         let delay_before = 1e3 * self.rates_of(&seconds).0 / processed.0;
         let delay = 1e3 * self.total_of(&seconds) / self.total_of(&counts);
         let symptom = self
-            .found("backlog", Part::Component(id), format!("the consumers of {at} fall behind"))
+            .found(CauseKind::Backlog, Part::Component(id), format!("the consumers of {at} fall behind"))
             .noting(format!("{:.1} messages arrive per second, and {:.1} are processed", arrived.1, processed.1))
             .with(rise("mean delay", "ms", (delay_before, delay)));
         let Some(service) = consumer(self.layout, id) else { return symptom.because(Chain::default()) };
 
         if let Some(chain) = self.why_brokers_hold_up(id) {
             let claim = format!("messages of {at} are held up before they reach its consumers");
-            return self.found("backlog", Part::Component(id), claim).because(chain);
+            return self.found(CauseKind::Backlog, Part::Component(id), claim).because(chain);
         }
 
         let (again, delivered) = self.redeliveries(id);
@@ -102,7 +103,7 @@ impl<'a> Analysis<'a> {
         // Remove the backlog from its own causal chain. Consumers that drain a backlog can saturate a dependency, but
         // that is an effect of the backlog and not its cause.
         let is_own = fault.1 == Some(Part::Service(service));
-        if fault.0.chain.pop_if(|root| is_own && root.kind == "backlog").is_some() {
+        if fault.0.chain.pop_if(|root| is_own && root.kind == CauseKind::Backlog).is_some() {
             let (source, root) =
                 surge.clone().map(|more| self.why_more_traffic(id, "messages", more)).unwrap_or_default();
             if let Some(last) = fault.0.chain.last_mut() {
@@ -145,14 +146,14 @@ impl<'a> Analysis<'a> {
         let (why, root) = self.explain_calls(&self.deliveries(id));
         let slower = self.service_time_rise(service);
         let is_busy = root == Some(Part::Service(service))
-            && why.chain.iter().all(|cause| ["overload", Kind::LongWork.label()].contains(&cause.kind.as_str()));
+            && why.chain.iter().all(|cause| [CauseKind::Overload, CauseKind::LongWork].contains(&cause.kind));
         let at = name(self.layout, Part::Service(service));
         match slower {
             _ if !why.chain.is_empty() && !is_busy => (why, root),
             Some(_) if is_busy => (why, root),
             Some(evidence) => {
                 let claim = format!("{at} is slower than before");
-                self.found("slower", Part::Service(service), claim).with([evidence]).certain_if(false).root()
+                self.found(CauseKind::Slower, Part::Service(service), claim).with([evidence]).certain_if(false).root()
             }
             None => Chain::default(),
         }
@@ -178,8 +179,9 @@ impl<'a> Analysis<'a> {
         let (graph, (at, _)) = (Graph::new(self.layout), self.settings_of(id));
         let users = self.users_of(id);
         let Some(&user) = users.first() else { return Chain::default() };
-        let more =
-            self.found("more traffic", Part::Service(user), format!("{at} gets more {operations}")).with([evidence]);
+        let more = self
+            .found(CauseKind::MoreTraffic, Part::Service(user), format!("{at} gets more {operations}"))
+            .with([evidence]);
         let rates = |workload: WorkloadId| {
             let steps = &self.measure.workloads[usize::from(workload.0)].steps;
             self.rates_of(&steps.iter().map(|step| step.begun as f64).collect::<Vec<_>>())
@@ -192,7 +194,7 @@ impl<'a> Analysis<'a> {
         let Some(&(workload, _)) = ranked(risen).first() else { return more.because(Chain::default()) };
         let source = self.layout.caller(Caller::Workload(workload));
         let claim = format!("traffic from {source} has increased");
-        let mut surge = self.found("traffic", Part::Service(user), claim);
+        let mut surge = self.found(CauseKind::Traffic, Part::Service(user), claim);
         (surge.cause.at, surge.at) = (source.to_owned(), None);
         more.because(surge.with(rise("request rate", "1/s", rates(workload))).root())
     }

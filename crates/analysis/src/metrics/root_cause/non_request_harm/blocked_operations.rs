@@ -9,6 +9,7 @@ use models::requests::attribution::Part;
 use models::rollout::{Rolling, Rollout};
 use models::self_healing::{Affected, Cause};
 use models::stateful::PodManagement;
+use sim_core::cause_kind::CauseKind;
 use sim_core::results::DegradedPeriod;
 use sim_core::root_cause::Evidence;
 
@@ -37,7 +38,7 @@ impl Analysis<'_> {
         let BudgetStatus { expected, desired, healthy, .. } = refused.budget;
         let claim = format!("the PodDisruptionBudget of {}, {setting}, allows no eviction", incident.subject);
         let budget = self
-            .found("disruption budget", Part::Service(refused.service), claim)
+            .found(CauseKind::DisruptionBudget, Part::Service(refused.service), claim)
             .noting(format!("{healthy} of {expected} pods are ready, and it requires {desired} to stay ready"));
         // A disruption budget that requires every pod is itself the root cause, because more ready pods would not help.
         if desired >= expected {
@@ -75,7 +76,7 @@ impl Analysis<'_> {
                 let claim = format!("the analysis of {release} is inconclusive, so the rollout waits for an operator");
                 let served: u64 = counts.map(until).sum();
                 let requests = format!("requests served by the new version until then: {served}");
-                self.found("inconclusive analysis", at, claim).noting(requests).root()
+                self.found(CauseKind::InconclusiveAnalysis, at, claim).noting(requests).root()
             }
             Obstacle::Pods { is_past_deadline, unready } => {
                 let deadline = is_past_deadline.then(|| Evidence::Seen("its progress deadline has passed".to_owned()));
@@ -89,7 +90,7 @@ impl Analysis<'_> {
                 let kept = (lacks_room && self.keeps_old_pods(stall.release.0.into())).then(|| {
                     Evidence::Seen("`max_unavailable` rounds down to 0 pods, so no old pod makes room".into())
                 });
-                self.found("no progress", at, claim)
+                self.found(CauseKind::NoProgress, at, claim)
                     .with(deadline)
                     .with(ordered)
                     .with(kept)
@@ -98,11 +99,13 @@ impl Analysis<'_> {
             Obstacle::ControlPlane => self.waits_for_control_plane(at, &format!("the rollout of {release}"), incident),
             Obstacle::Suspended => {
                 let claim = format!("{release} is in Git, but an operator has suspended the GitOps controller");
-                self.found("gitops suspended", at, claim).root()
+                self.found(CauseKind::GitOpsSuspended, at, claim).root()
             }
             Obstacle::Redeployed(times) => {
                 let claim = format!("{release} rolls itself back, but Git still has it, so GitOps deploys it again");
-                self.found("gitops loop", at, claim).noting(format!("times that it was deployed again: {times}")).root()
+                self.found(CauseKind::GitOpsLoop, at, claim)
+                    .noting(format!("times that it was deployed again: {times}"))
+                    .root()
             }
         }
     }
@@ -138,7 +141,7 @@ impl Analysis<'_> {
             (false, Some(_)) => "whose API server is overloaded",
             (false, None) => "which is slow to commit changes",
         };
-        self.found("control plane", at, format!("{what} waits for the control plane, {why}")).root()
+        self.found(CauseKind::ControlPlane, at, format!("{what} waits for the control plane, {why}")).root()
     }
 
     fn why_not_ready(&self, replication: &Replication, set: ReplicaSetId, why: Unready) -> Chain {
@@ -153,34 +156,37 @@ impl Analysis<'_> {
         let blocking = || self.blocking_container(service).map(root);
         match why {
             Unready::OverQuota => {
-                finding("quota", format!("a ResourceQuota has no room for more pods of {set_name}")).root()
+                finding(CauseKind::Quota, format!("a ResourceQuota has no room for more pods of {set_name}")).root()
             }
             Unready::Unschedulable => {
                 let unfit = replication.unplaced.iter().find(|(other, ..)| *other == set);
                 let unfit = unfit.map(|(.., unfit)| Evidence::Seen(unfit.to_string().trim_end_matches('.').to_owned()));
-                finding("unschedulable", format!("no node has room for pods of {set_name}")).with(unfit).root()
+                finding(CauseKind::Unschedulable, format!("no node has room for pods of {set_name}")).with(unfit).root()
             }
             Unready::Restarting(Cause::MissingDependency) => {
                 let mut lacked = self.measure.cluster.missing_dependencies.0.iter().rev();
                 let needed = lacked.find(|(_, (pod, _))| matches!(pod, Affected::Pod(other, _) if *other == set));
                 let needed = needed.map(|(_, (_, needed))| {
                     let at = Part::Service(*needed);
-                    self.found("no backend", at, format!("{} is not available", name(self.layout, at))).root()
+                    self.found(CauseKind::NoBackend, at, format!("{} is not available", name(self.layout, at))).root()
                 });
                 let claim = format!("pods of {set_name} cannot start without a service that they need");
-                finding("missing dependency", claim).because(needed.unwrap_or_default())
+                finding(CauseKind::MissingDependency, claim).because(needed.unwrap_or_default())
             }
             Unready::Restarting(cause) => {
                 let claim = format!("pods of {set_name} keep restarting ({})", cause.label().replace('_', " "));
-                finding("crash loop", claim).or_deeper(self.restarting_container(service).map(root).unwrap_or_default())
+                finding(CauseKind::CrashLoop, claim)
+                    .or_deeper(self.restarting_container(service).map(root).unwrap_or_default())
             }
-            Unready::NodeDown => finding("lost node", format!("pods of {set_name} are on nodes that are down")).root(),
+            Unready::NodeDown => {
+                finding(CauseKind::LostNode, format!("pods of {set_name} are on nodes that are down")).root()
+            }
             Unready::FailingProbe => {
                 let probes = self.sites(&|caller, callee| caller == Caller::Probes && callee == service);
-                finding("failing probe", format!("pods of {set_name} fail their probes"))
+                finding(CauseKind::FailingProbe, format!("pods of {set_name} fail their probes"))
                     .or_deeper(blocking().unwrap_or_else(|| self.explain_calls(&probes)))
             }
-            _ => finding("slow start", format!("pods of {set_name} are still starting"))
+            _ => finding(CauseKind::SlowStart, format!("pods of {set_name} are still starting"))
                 .or_deeper(blocking().unwrap_or_default()),
         }
     }

@@ -6,6 +6,7 @@ use models::component::HarmSignal;
 use models::requests::attribution::{DegradedAt, Part};
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;
+use sim_core::cause_kind::CauseKind;
 
 use super::Chain;
 use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
@@ -34,9 +35,8 @@ impl Analysis<'_> {
             DegradedAt::Component(id) => {
                 (Part::Component(id), format!("{} serves stale data or a fallback", self.settings_of(id).0))
             }
-            _ => return chain,
         };
-        self.found("fallback", at, claim).certain_if(same >= CERTAIN * all).because(chain)
+        self.found(CauseKind::Fallback, at, claim).certain_if(same >= CERTAIN * all).because(chain)
     }
 
     /// The call sites whose responses are replaced at `place`.
@@ -44,7 +44,6 @@ impl Analysis<'_> {
         match place {
             DegradedAt::Fallback(site) => vec![site],
             DegradedAt::Component(id) => self.sites_inside(id),
-            _ => Vec::new(),
         }
     }
 

@@ -3,6 +3,7 @@
 use models::component::ComponentId;
 use models::requests::attribution::{Mechanism, Part};
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Evidence;
 
 use super::{Chain, Finding, LOOKBACK};
@@ -48,11 +49,20 @@ impl Analysis<'_> {
         let (at, _) = self.settings_of(id);
 
         let (kind, claim) = if self.was_at_work(Mechanism::UncleanElection(id)) {
-            ("unclean election", format!("replicas of {at} that were not in sync became leaders (unclean_election)"))
+            (
+                CauseKind::UncleanElection,
+                format!("replicas of {at} that were not in sync became leaders (unclean_election)"),
+            )
         } else if self.was_at_work(Mechanism::LeaderWithoutData(id)) {
-            ("lost replicas", format!("the last in-sync replica of a partition of {at} returned without its volume"))
+            (
+                CauseKind::LostReplicas,
+                format!("the last in-sync replica of a partition of {at} returned without its volume"),
+            )
         } else if self.was_at_work(Mechanism::LossyFailover(id)) {
-            ("failover", format!("{at} failed over to replicas that lacked acknowledged records (acks: Leader)"))
+            (
+                CauseKind::Failover,
+                format!("{at} failed over to replicas that lacked acknowledged records (acks: Leader)"),
+            )
         } else {
             return None;
         };

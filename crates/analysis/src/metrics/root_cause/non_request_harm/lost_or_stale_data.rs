@@ -5,6 +5,7 @@ use models::chaos::{Hits, Named, Prerequisite, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Mechanism, Part};
 use models::service::ServiceId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric;
 
 use super::{Chain, Finding, LOOKBACK, duration, rise};
@@ -16,10 +17,11 @@ impl Analysis<'_> {
         let (at, settings) = self.settings_of(id);
         let finding = |kind, claim| self.found(kind, Part::Component(id), claim);
         if self.is_restored(id) {
-            return finding("restore", format!("{at} was restored from a backup that lacks later writes")).root();
+            return finding(CauseKind::Restore, format!("{at} was restored from a backup that lacks later writes"))
+                .root();
         }
         if self.was_applied(&|what| matches!(what.names(), Named::Emptied(name) if name == at)) {
-            return finding("flush", format!("a fault destroyed the contents of {at}")).root();
+            return finding(CauseKind::Flush, format!("a fault destroyed the contents of {at}")).root();
         }
         if let Some(chain) = self.why_brokers_lost(id) {
             return chain;
@@ -34,7 +36,7 @@ impl Analysis<'_> {
             let calls = hosts.iter().flat_map(|host| self.sites(&|caller, _| caller == Caller::Service(*host)));
             let failing: Vec<_> = calls.filter(|site| self.failed_attempts(&[*site]) > 0.0).collect();
             let origin = Some(self.explain_calls(&failing)).filter(|(why, _)| !why.chain.is_empty());
-            return finding("write-behind", claim).or_deeper(origin.unwrap_or_else(outage));
+            return finding(CauseKind::WriteBehind, claim).or_deeper(origin.unwrap_or_else(outage));
         }
         let Some(data) = properties.data else { return outage() };
 
@@ -44,21 +46,22 @@ impl Analysis<'_> {
         }
         if self.was_at_work(Mechanism::LeaderWithoutData(id)) {
             let claim = format!("a leader of {at} restarted without its unsaved data and kept its role");
-            return finding("restart without persistence", claim).or_deeper(outage());
+            return finding(CauseKind::RestartWithoutPersistence, claim).or_deeper(outage());
         }
         if destroyed > self.count_of(id, metric::LOST) {
-            return finding("lost replicas", format!("a shard of {at} lost all of its replicas")).or_deeper(outage());
+            return finding(CauseKind::LostReplicas, format!("a shard of {at} lost all of its replicas"))
+                .or_deeper(outage());
         }
 
         if data.primary.is_some() {
             let claim = format!("{at} failed over to a replica that had not received all acknowledged writes");
-            finding("failover", claim).or_deeper(self.why_failed_over(id).unwrap_or_else(outage))
+            finding(CauseKind::Failover, claim).or_deeper(self.why_failed_over(id).unwrap_or_else(outage))
         } else if self.count_of(id, "conflicts") > 0.0 {
             let claim = format!("concurrent writes to {at} overwrite each other (last writer wins)");
             let partition = hosts.iter().find_map(|host| self.network_fault(*host));
-            finding("write conflict", claim).or_deeper(partition.map(Finding::root).unwrap_or_default())
+            finding(CauseKind::WriteConflict, claim).or_deeper(partition.map(Finding::root).unwrap_or_default())
         } else {
-            finding("lost replicas", format!("{at} lost the only replicas of some writes")).because(outage())
+            finding(CauseKind::LostReplicas, format!("{at} lost the only replicas of some writes")).because(outage())
         }
     }
 
@@ -76,7 +79,8 @@ impl Analysis<'_> {
         };
 
         let claim = format!("the former primary of {at} acknowledged writes after the failover");
-        self.found("two primaries", Part::Component(id), claim).noting(format!("{at} had two primaries {length}"))
+        self.found(CauseKind::TwoPrimaries, Part::Component(id), claim)
+            .noting(format!("{at} had two primaries {length}"))
     }
 
     /// Explains a failover of a leader that kept running, if a switchover or its own work caused it.
@@ -85,7 +89,7 @@ impl Analysis<'_> {
         let recent = self.looking_back(LOOKBACK);
         if recent.was_applied(&|what| what.properties().needs == Some(Prerequisite::Primary)) {
             let claim = format!("a switchover of {at} promoted a follower without stopping the leader's writes");
-            return Some(self.found("switchover", Part::Component(id), claim).root());
+            return Some(self.found(CauseKind::Switchover, Part::Component(id), claim).root());
         }
 
         let host = *self.hosts(id).first()?;
@@ -94,7 +98,11 @@ impl Analysis<'_> {
         }
         let service = name(self.layout, Part::Service(host));
         let claim = format!("the leader of {service} was too busy to answer pings, so it was taken for dead");
-        Some(self.found("unanswered pings", Part::Service(host), claim).with(recent.endpoint_evidence(host)).root())
+        Some(
+            self.found(CauseKind::UnansweredPings, Part::Service(host), claim)
+                .with(recent.endpoint_evidence(host))
+                .root(),
+        )
     }
 
     pub(super) fn why_stale(&self, id: ComponentId) -> Chain {
@@ -104,7 +112,7 @@ impl Analysis<'_> {
         let lag = self.rates_of(&seconds);
         let lag = rise("replication lag", "ms", (1e3 * lag.0 / reads.0, 1e3 * lag.1 / reads.1));
         let claim = format!("reads of {at} go to replicas that lag behind");
-        let symptom = self.found("replica lag", Part::Component(id), claim).with(lag);
+        let symptom = self.found(CauseKind::ReplicaLag, Part::Component(id), claim).with(lag);
         if self.onset == 0 {
             return symptom.root();
         }
@@ -112,7 +120,7 @@ impl Analysis<'_> {
         if let Some(step) = (0..=self.onset.min(lost.len() - 1)).rfind(|step| lost[*step] > 0.0) {
             let claim = format!("reads of {at} miss data that was lost");
             return self
-                .found("lost data", Part::Component(id), claim)
+                .found(CauseKind::LostData, Part::Component(id), claim)
                 .or_deeper(self.over(step..step + 1).why_lost(id));
         }
         symptom.or_deeper(self.why_replication_slowed(id))
@@ -127,7 +135,7 @@ impl Analysis<'_> {
         if self.was_at_work(Mechanism::AbandonedCopy(id)) {
             let claim = format!("a follower of {at} must start its copy again and again");
             return self
-                .found("abandoned copy", Part::Component(id), claim)
+                .found(CauseKind::AbandonedCopy, Part::Component(id), claim)
                 .noting("the writes during a copy exceed `replica_buffer` or `replica_buffer_soft`".to_owned())
                 .noting(format!("{:.1} writes arrive per second", writes.1))
                 .root();
@@ -135,7 +143,7 @@ impl Analysis<'_> {
 
         let claim = format!("the followers of {at} apply writes more slowly than they arrive");
         let mut finding = self
-            .found("replication lag", Part::Component(id), claim)
+            .found(CauseKind::ReplicationLag, Part::Component(id), claim)
             .noting(format!("the lag reached {}", duration(longest)))
             .noting(format!("{:.1} writes arrive per second", writes.1));
         if let Some(primary) = settings.properties().data.and_then(|data| data.primary) {
@@ -164,7 +172,7 @@ impl Analysis<'_> {
             let fault =
                 self.active_fault(Part::Component(id), &|hits| hits == Hits::Messages).filter(|_| hosts.is_empty())?;
             let claim = format!("the network cuts members of {at} off from their leader (fault {fault})");
-            Some(self.found("network", Part::Component(id), claim).certain_if(false).root())
+            Some(self.found(CauseKind::Network, Part::Component(id), claim).certain_if(false).root())
         };
         cause.or_else(cut_off).unwrap_or_default()
     }
@@ -202,13 +210,13 @@ impl Analysis<'_> {
         let causes = self.incidents(id, &self.during);
         let terminated = causes.first().map(|(cause, _)| {
             let claim = format!("replicas of {at} terminated ({})", cause.label().replace('_', " "));
-            self.found("terminated replica", Part::Service(id), claim)
+            self.found(CauseKind::TerminatedReplica, Part::Service(id), claim)
         });
         let is_outage = |hits| matches!(hits, Hits::Pods | Hits::Nodes | Hits::Zones | Hits::Regions);
         terminated.or_else(|| self.network_fault(id)).or_else(|| {
             let fault = self.active_fault(Part::Service(id), &is_outage)?;
             let claim = format!("replicas of {at} are unavailable or slow (fault {fault})");
-            Some(self.found("unavailable replica", Part::Service(id), claim).certain_if(false))
+            Some(self.found(CauseKind::UnavailableReplica, Part::Service(id), claim).certain_if(false))
         })
     }
 
@@ -218,7 +226,7 @@ impl Analysis<'_> {
         let fault = self.active_fault(Part::Service(id), &|hits| hits == Hits::Messages)?;
         let at = name(self.layout, Part::Service(id));
         let claim = format!("the network delays or cuts replication between replicas of {at} (fault {fault})");
-        Some(self.found("network", Part::Service(id), claim).certain_if(false))
+        Some(self.found(CauseKind::Network, Part::Service(id), claim).certain_if(false))
     }
 
     /// Returns the name of the last fault that satisfies `predicate`, was active during the incident and can affect

@@ -7,6 +7,7 @@ use models::requests::attribution::{Held, Kind, Mechanism, Part};
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
 use models::world::Gauge;
+use sim_core::cause_kind::CauseKind;
 use sim_core::metric;
 use sim_core::root_cause::{Evidence, Metastable};
 
@@ -61,7 +62,7 @@ impl Analysis<'_> {
                 let (again_before, before) = self.over(0..earlier.during.start).redeliveries(id);
                 let is_slower = earlier.service_time_rise(service).is_some() || earlier.is_stalled(service);
                 let fault = if is_slower && again_before <= WASTED * before { fault } else { Chain::default() };
-                self.found("visibility timeout", Part::Component(id), claim)
+                self.found(CauseKind::VisibilityTimeout, Part::Component(id), claim)
                     .with(earlier.processing_time(service, queue))
                     .or_deeper(fault)
             }
@@ -72,14 +73,14 @@ impl Analysis<'_> {
                 let claim =
                     format!("{consumer} holds messages for longer than the consumer timeout of {at} ({timeout})");
                 let earlier = self.looking_back(timeout.as_secs_f64());
-                self.found("consumer timeout", Part::Component(id), claim)
+                self.found(CauseKind::ConsumerTimeout, Part::Component(id), claim)
                     .with(earlier.processing_time(service, queue))
                     .root()
             }
             _ if recent.was_terminated(&sites) => {
                 let claim = format!("replicas of {consumer} terminate before they acknowledge messages of {at}");
                 let cause = recent.scale_in(service).map_or_else(|| recent.explain_calls(&sites), Finding::root);
-                of_service("terminated consumer", claim).or_deeper(cause)
+                of_service(CauseKind::TerminatedConsumer, claim).or_deeper(cause)
             }
             _ if failed > 0.0 => {
                 let claim = format!("deliveries from {at} to {consumer} fail, so they are repeated");
@@ -88,15 +89,15 @@ impl Analysis<'_> {
                 let period = if self.failed_attempts(&sites) > 0.0 { self } else { &recent };
                 let failures = period.failures(&sites, &|_| true);
                 let cause = period.explain_links(failures, None, &period.reached_from(&[service]));
-                of_service("failed delivery", claim).because(cause)
+                of_service(CauseKind::FailedDelivery, claim).because(cause)
             }
             Component::Queue(_) => {
                 let claim = format!("replicas of {consumer} lose their connection to {at} before they acknowledge");
-                of_service("lost connection", claim).because(recent.explain_calls(&sites))
+                of_service(CauseKind::LostConnection, claim).because(recent.explain_calls(&sites))
             }
             _ => {
                 let claim = format!("replicas of {consumer} lose partitions of {at} before they commit their offsets");
-                of_service("rebalance", claim).because(recent.explain_calls(&sites))
+                of_service(CauseKind::Rebalance, claim).because(recent.explain_calls(&sites))
             }
         }
     }
@@ -125,7 +126,7 @@ impl Analysis<'_> {
         })?;
         let claim =
             format!("{at} is down or hard to reach (fault {})", self.layout.faults[usize::from(record.fault.0)]);
-        Some(self.found("unreachable broker", Part::Component(id), claim).certain_if(false))
+        Some(self.found(CauseKind::UnreachableBroker, Part::Component(id), claim).certain_if(false))
     }
 
     /// Blames a backlog on a delayed rebalance, if partitions went unconsumed while the consumer group waited for a
@@ -137,12 +138,12 @@ impl Analysis<'_> {
         let stopped = self.reading(id, "stopped");
         let claim = format!("the consumer group of {at} waits for a lost member before it rebalances");
         let wait = self
-            .found("rebalance", Part::Component(id), claim)
+            .found(CauseKind::Rebalance, Part::Component(id), claim)
             .noting(format!("{stopped:.0} of {} partitions have no consumer", stream.partitions))
             .noting(format!("its session_timeout is {}", stream.session_timeout));
         let consumer = name(self.layout, Part::Service(service));
         let claim = format!("replicas of {consumer} terminated ({})", cause.label().replace('_', " "));
-        let terminated = self.found("terminated replica", Part::Service(service), claim);
+        let terminated = self.found(CauseKind::TerminatedReplica, Part::Service(service), claim);
         (stopped >= STOPPED * f64::from(stream.partitions)).then(|| wait.or_deeper(terminated.root()))
     }
 
@@ -161,37 +162,45 @@ impl Analysis<'_> {
         let idle = Evidence::Share { share: utilisation, of: format!("of the capacity of {consumer} is in use") };
         let idle = utilisation.is_finite().then_some(idle);
         match settings {
-            _ if running < REPLICA_PRESENT => of_service("no consumer", format!("{consumer} has no running replica")),
-            _ if utilisation >= FULL => of_service("overload", format!("{consumer} is saturated"))
+            _ if running < REPLICA_PRESENT => {
+                of_service(CauseKind::NoConsumer, format!("{consumer} has no running replica"))
+            }
+            _ if utilisation >= FULL => of_service(CauseKind::Overload, format!("{consumer} is saturated"))
                 .noting(format!("a message takes {}", duration(self.service_seconds(service)))),
             Component::Queue(Queue { single_active_consumer: true, .. }) if running > SEVERAL_REPLICAS => {
-                of_component("single consumer", format!("{at} delivers to a single active consumer")).with(idle)
+                of_component(CauseKind::SingleConsumer, format!("{at} delivers to a single active consumer")).with(idle)
             }
             Component::Queue(queue) if busy >= LIMIT_REACHED * running * f64::from(queue.prefetch_limit()) => {
                 let prefetch = queue.prefetch_limit();
-                of_component("prefetch", format!("the prefetch of {at} ({prefetch}) limits its consumers")).with(idle)
+                of_component(CauseKind::Prefetch, format!("the prefetch of {at} ({prefetch}) limits its consumers"))
+                    .with(idle)
             }
             Component::Queue(Queue { fifo: true, .. }) => {
                 let claim = format!("each message group of {at} is processed one message at a time");
-                of_component("message groups", claim).with(idle).certain_if(false)
+                of_component(CauseKind::MessageGroups, claim).with(idle).certain_if(false)
             }
             Component::Stream(Stream { partitions, .. }) if busy >= LIMIT_REACHED * f64::from(*partitions) => {
                 let claim = format!("the partition count of {at} ({partitions}) limits its consumers");
-                of_component("partitions", claim).with(idle)
+                of_component(CauseKind::Partitions, claim).with(idle)
             }
             Component::Stream(Stream { partitions, .. }) if level("stopped") >= STOPPED * f64::from(*partitions) => {
-                of_service("rebalance", format!("partitions of {at} wait for replicas of {consumer} to rebalance"))
-                    .noting(format!("{:.1} of {partitions} partitions have no consumer", level("stopped")))
-                    .certain_if(false)
+                of_service(
+                    CauseKind::Rebalance,
+                    format!("partitions of {at} wait for replicas of {consumer} to rebalance"),
+                )
+                .noting(format!("{:.1} of {partitions} partitions have no consumer", level("stopped")))
+                .certain_if(false)
             }
             Component::Stream(_) if level("worst_lag") >= DOMINANT_SHARE * level("lag") => {
                 let of = "of the lag is in one partition".to_owned();
-                of_component("hot partition", format!("{at} has a hot partition"))
+                of_component(CauseKind::HotPartition, format!("{at} has a hot partition"))
                     .with([Evidence::Share { share: level("worst_lag") / level("lag"), of }])
                     .with(idle)
                     .certain_if(busy >= LIMIT_REACHED)
             }
-            _ => of_service("slow consumer", format!("{consumer} does not keep up")).with(idle).certain_if(false),
+            _ => {
+                of_service(CauseKind::SlowConsumer, format!("{consumer} does not keep up")).with(idle).certain_if(false)
+            }
         }
     }
 
@@ -237,7 +246,7 @@ impl Analysis<'_> {
         let job = mean(calls.iter().filter_map(|step| Some(step.quantiles?[0] as f64 / 1e9)));
         let claim = format!("scale-in terminates busy replicas of {}", name(self.layout, Part::Service(id)));
         let finding = self
-            .found("scale-in", Part::Service(id), claim)
+            .found(CauseKind::ScaleIn, Part::Service(id), claim)
             .noting(format!("the termination grace period is {grace}"))
             .with(job.is_finite().then(|| Evidence::Seen(format!("a message takes {}", duration(job)))))
             .certain_if(others == 0.0);
@@ -252,7 +261,7 @@ impl Analysis<'_> {
         let count = recent.total_of(&expelled);
         let claim = format!("replicas of {consumer} are expelled from the consumer group of {at}, and repeat records");
         let symptom = self
-            .found("expelled consumer", Part::Service(service), claim)
+            .found(CauseKind::ExpelledConsumer, Part::Service(service), claim)
             .noting(format!("{count} {}", if count == 1.0 { "expulsion" } else { "expulsions" }));
         // Look for the trigger just before the first expulsion, because the expulsion loop can continue after its
         // trigger has ended.
@@ -268,7 +277,7 @@ impl Analysis<'_> {
             self.gauge(service, Gauge::Busy, &self.during) / self.gauge(service, Gauge::Running, &self.during);
         let each = self.service_seconds(service).max(start.service_seconds(service));
         let poll = f64::from(*records) * each / parallel.max(1.0);
-        let is_paused = trigger.0.chain.iter().any(|cause| cause.kind == Kind::Paused.label());
+        let is_paused = trigger.0.chain.iter().any(|cause| cause.kind == CauseKind::PausedServer);
         if is_paused || !poll.is_finite() || poll < SLOW_POLL_SHARE * interval.as_secs_f64() {
             return symptom.because(if trigger.0.chain.is_empty() {
                 recent.consumer_fault(id, service)
@@ -278,12 +287,12 @@ impl Analysis<'_> {
         }
         let claim = format!("a poll of {at} takes longer than its max_poll_interval ({interval})");
         let slow_poll = self
-            .found("poll interval", Part::Component(id), claim)
+            .found(CauseKind::PollInterval, Part::Component(id), claim)
             .noting(format!("{records} records (max_poll_records) take {}", duration(poll)));
         // If extra traffic only kept the consumer busy, blame the slow poll rather than the traffic. A full batch of
         // records takes too long, so any backlog would have the same effect.
         let is_only_busy = trigger.0.chain.split_last().is_some_and(|(root, effects)| {
-            root.kind == "traffic" && effects.iter().all(|effect| effect.at == consumer)
+            root.kind == CauseKind::Traffic && effects.iter().all(|effect| effect.at == consumer)
         });
         let (mut why, root) = symptom.because(if is_only_busy {
             slow_poll.with(self.throttling(service).map(|limit| Evidence::Seen(limit.claim))).root()
@@ -308,29 +317,30 @@ impl Analysis<'_> {
             ranked(reasons.map(|reason| (reason, self.count_of(id, reason)))).first().map(|(reason, _)| *reason);
         let calls = || self.explain_calls(&self.deliveries(id));
         match (reason, settings) {
-            (Some("flushed"), _) => finding("flush", format!("a fault destroyed the contents of {at}")).root(),
+            (Some("flushed"), _) => finding(CauseKind::Flush, format!("a fault destroyed the contents of {at}")).root(),
             (Some("unsent"), _) => {
-                finding("unsent", format!("publishers lose buffered messages before they reach {at}"))
+                finding(CauseKind::Unsent, format!("publishers lose buffered messages before they reach {at}"))
                     .or_deeper(self.why_brokers_hold_up(id).unwrap_or_default())
             }
             (Some(metric::DEAD_LETTERS), Component::Queue(Queue { max_deliveries: Some(limit), .. })) => {
-                finding("delivery limit", format!("messages reach the max_deliveries of {at} ({limit})"))
+                finding(CauseKind::DeliveryLimit, format!("messages reach the max_deliveries of {at} ({limit})"))
                     .because(self.why_redelivered(id))
             }
             (Some("expired"), Component::Queue(Queue { message_ttl: Some(ttl), .. })) => {
-                finding("message TTL", format!("messages wait longer than the message_ttl of {at} ({ttl})"))
+                finding(CauseKind::MessageTtl, format!("messages wait longer than the message_ttl of {at} ({ttl})"))
                     .because(self.why_backlog(id))
             }
             (Some(metric::DROPPED), Component::Queue(Queue { max_length: Some(length), .. })) => {
-                finding("queue length", format!("{at} is at its max_length ({length})")).because(self.why_backlog(id))
+                finding(CauseKind::QueueLength, format!("{at} is at its max_length ({length})"))
+                    .because(self.why_backlog(id))
             }
             (Some(metric::SKIPPED), Component::Stream(Stream { max_deliveries: Some(limit), .. })) => {
-                finding("delivery limit", format!("records reach the max_deliveries of {at} ({limit})"))
+                finding(CauseKind::DeliveryLimit, format!("records reach the max_deliveries of {at} ({limit})"))
                     .because(calls())
             }
             (Some(metric::SKIPPED), Component::Stream(_)) => {
                 let claim = format!("{at} commits offsets before processing, so a failure skips records");
-                finding("at most once", claim).or_deeper(calls())
+                finding(CauseKind::AtMostOnce, claim).or_deeper(calls())
             }
             _ => calls(),
         }

@@ -4,12 +4,13 @@ use gameday_spec::layout::Caller;
 use models::component::ComponentId;
 use models::requests::attribution::{Part, Repeat};
 use models::requests::plan::SiteId;
+use sim_core::cause_kind::CauseKind;
 use sim_core::root_cause::Evidence;
 
 use super::{Chain, RISEN};
 use crate::metrics::incidents::call_paths::{Graph, Node};
 use crate::metrics::mean;
-use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
+use crate::metrics::root_cause::{Analysis, CERTAIN, kinds, name, ranked};
 
 /// How far back to search, in seconds, for the extra attempts that made operations run more than once. The shortest
 /// period with enough attempts to explain the repeats is used.
@@ -40,7 +41,7 @@ impl Analysis<'_> {
         let sources = recent.repeat_sources(&sites);
         let no_keys = settings.properties().deduplicates == Some(false);
         let symptom = self
-            .found("repeated operation", Part::Component(id), format!("{at} runs operations again"))
+            .found(CauseKind::RepeatedOperation, Part::Component(id), format!("{at} runs operations again"))
             .with(no_keys.then(|| Evidence::Seen("it has no idempotency keys".to_owned())));
         let Some(&((site, how), count)) = sources.first() else { return symptom.because(Chain::default()) };
         let is_certain = count >= CERTAIN * sources.iter().map(|(_, count)| count).sum::<f64>();
@@ -52,12 +53,12 @@ impl Analysis<'_> {
             (Caller::Component(queue), None) => recent.why_redelivered(queue),
             (_, Some(Repeat::Shadow)) => {
                 let claim = format!("shadow traffic to {to} repeats requests");
-                self.found("shadow traffic", Part::Service(callee), claim).root()
+                self.found(CauseKind::ShadowTraffic, Part::Service(callee), claim).root()
             }
             (_, how) => {
                 let how = how.unwrap_or(Repeat::Retry);
                 let claim = format!("{} from {from} to {to} repeat requests that are not idempotent", how.label());
-                let mut source = self.found(how.label(), Part::Service(callee), claim);
+                let mut source = self.found(kinds::of_repeat(how), Part::Service(callee), claim);
                 source.cause.at = from.to_owned();
                 source.at = if let Caller::Service(id) = caller { Some(Part::Service(id)) } else { None };
                 // Look for a deeper cause of hedges only if the callee slowed down, because hedges are also sent at

@@ -162,7 +162,7 @@ fn a_broker_outage_fails_unrelated_requests_unless_publishers_stop_waiting() {
 fn a_backlog_is_traced_to_the_unreachable_broker() {
     let root = |results: &Results| {
         let backlog = results.troubles.iter().find(|incident| incident.harm() == Harm::Backlog).expect("a backlog");
-        backlog.why.chain.last().expect("a cause").kind.clone()
+        backlog.why.chain.last().expect("a cause").kind.label()
     };
     assert_eq!(root(&run(STREAM, r#"what: Partition, target: (service: "worker")"#, &[])), "unreachable broker");
     for broker in ALL {

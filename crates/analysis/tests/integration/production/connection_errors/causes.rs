@@ -146,7 +146,7 @@ fn diagnosis_blames_the_lag_limit_that_blocks_failover() {
     let raised = [&lagging[..], &["components.rows.replication.maximum_lag_on_failover=30MiB"]].concat();
     let results = run("patroni-lag", &raised);
     let mut causes = results.troubles.iter().flat_map(|incident| &incident.why.chain);
-    assert!(causes.all(|cause| cause.kind != "failover lag limit"));
+    assert!(causes.all(|cause| cause.kind.label() != "failover lag limit"));
 }
 
 #[test]

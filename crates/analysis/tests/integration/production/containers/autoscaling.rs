@@ -63,6 +63,6 @@ fn a_missing_cpu_request_is_not_blamed_if_the_hpa_scales_up_on_another_metric() 
         let results = run(&text.replace(r#""10/s""#, r#"Ramp([("0s", "2/s"), ("30s", "2/s"), ("31s", "15/s")])"#));
         assert!(metric(&results, "service", "api", "replicas.desired.max") > 1.0, "{metrics}");
         let chain = &results.troubles[0].why.chain;
-        assert!(!chain.is_empty() && chain.iter().all(|cause| cause.kind != "missing request"), "{chain:?}");
+        assert!(!chain.is_empty() && chain.iter().all(|cause| cause.kind.label() != "missing request"), "{chain:?}");
     }
 }

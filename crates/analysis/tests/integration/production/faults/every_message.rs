@@ -5,7 +5,7 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use gameday_test_support::repository;
+use gameday_test_support::{WrittenTables, repository};
 use models::chaos::Disruption;
 use sim_core::results::Results;
 

@@ -1,6 +1,8 @@
 //! Tests when a StatefulSet pod on a lost node is replaced. A new pod becomes ready 28 s after it has a node and its
 //! volume has been detached from the old node.
 
+use gameday_test_support::WrittenTables;
+
 use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause, causes};
 use crate::support::incident_scenarios::run;
 

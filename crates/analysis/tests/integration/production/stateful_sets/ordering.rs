@@ -1,6 +1,7 @@
 //! Tests the order in which StatefulSet pods are created, deleted and updated. In these tests, a new pod is ready 28 s
 //! after its creation.
 
+use gameday_test_support::WrittenTables;
 use models::cluster::PodState;
 
 use super::{PARALLEL, Pod, SCENARIO, Timeline, assert_at, assert_cause};

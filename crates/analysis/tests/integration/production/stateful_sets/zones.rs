@@ -1,5 +1,7 @@
 //! Tests volumes that tie a pod to a zone, a region or a node.
 
+use gameday_test_support::WrittenTables;
+
 use super::{PARALLEL, SCENARIO, Timeline, assert_at, assert_cause};
 use crate::support::incident_scenarios::run;
 
