@@ -14,11 +14,11 @@ const SOURCES: [&str; 11] = [
     "crates/analysis/src",
     "crates/availability/src",
     "crates/engine/src",
-    "crates/experiments/src",
+    "crates/studies/src",
     "crates/monitoring/src",
     "crates/schema/src",
     "crates/scripting/src",
-    "crates/spec/src",
+    "crates/loader/src",
 ];
 
 /// The parts of [`SOURCES`] that cannot change a stored run.
@@ -28,11 +28,11 @@ const EXCLUDED: [&str; 10] = [
     "crates/engine/src/counters.rs",
     "crates/engine/src/live_metrics.rs",
     "crates/engine/src/spans.rs",
-    "crates/experiments/src/study",
+    "crates/studies/src/study",
     "crates/schema/src/text",
-    "crates/spec/src/catalog",
-    "crates/spec/src/catalog.rs",
-    "crates/spec/src/validate",
+    "crates/loader/src/catalog",
+    "crates/loader/src/catalog.rs",
+    "crates/loader/src/validate",
 ];
 
 const DEPENDENCIES: [&str; 7] =

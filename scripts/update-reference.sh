@@ -4,5 +4,5 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-GAMEDAY_UPDATE_SCHEMA=1 cargo test --package gameday-spec --lib stored_schema_matches
+GAMEDAY_UPDATE_SCHEMA=1 cargo test --package gameday-loader --lib stored_schema_matches
 cargo run -- reference docs/reference

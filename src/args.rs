@@ -315,7 +315,7 @@ impl RunArgs {
                 // Make the `--rules` paths absolute, because paths in a scenario are resolved against its folder, not
                 // the current one.
                 let whole = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
-                let files = self.rules.iter().flat_map(|path| match gameday_spec::inputs::rule_files(path) {
+                let files = self.rules.iter().flat_map(|path| match gameday_loader::inputs::rule_files(path) {
                     found if found.is_empty() => vec![path.clone()],
                     found => found,
                 });

@@ -48,7 +48,7 @@ fn dispatch(subcommand: &CliCommand, console: &Console) -> anyhow::Result<Exit> 
         CliCommand::Run(args) => commands::run::run(args, console),
         CliCommand::Test(args) => commands::test::test(args, console),
         CliCommand::Fmt(args) => commands::fmt::fmt(args, console),
-        CliCommand::Lsp(_) => gameday_editor::serve().map(|()| Exit::Pass).map_err(anyhow::Error::from),
+        CliCommand::Lsp(_) => gameday_lsp::serve().map(|()| Exit::Pass).map_err(anyhow::Error::from),
         CliCommand::Play(args) => commands::play::play(args, console),
         CliCommand::Sweep(args) => commands::sweep::sweep(args, console),
         CliCommand::Merge(args) => commands::merge::merge(args, console),

@@ -10,9 +10,9 @@ use std::path::Path;
 
 use ::console::Term;
 use anyhow::Context;
-use gameday_spec::Loaded;
-use gameday_spec::text::Diagnostics;
-use gameday_spec::validate::{calibration_caveats, caveats, load_factor};
+use gameday_loader::Loaded;
+use gameday_loader::text::Diagnostics;
+use gameday_loader::validate::{calibration_caveats, caveats, load_factor};
 
 use crate::args::{Global, When};
 use crate::import_hints;

@@ -13,7 +13,7 @@ use gameday_analysis::scraped_series;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;
 use gameday_engine::spans::Spans;
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use gameday_analysis::built_in;
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_files::paths::{identity, in_real_folder, parent, relative};
+use gameday_loader::text::{Diagnostics, Source};
 use gameday_syntax::outline::is_number;
 use gameday_syntax::tree::Item;
-use import::paths::{identity, in_real_folder, parent, relative};
 
 /// Fails if the file at `path` could not be saved, before the work that it would hold.
 pub(crate) fn check(path: Option<&Path>) -> anyhow::Result<()> {

@@ -6,9 +6,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use gameday_spec::text::{Code, Diagnostic, Diagnostics};
+use gameday_calibration::Recordings;
+use gameday_loader::text::{Code, Diagnostic, Diagnostics};
 use gameday_syntax::source::has_ron_extension;
-use measured::Recordings;
 
 use crate::commands::import::SNIFFED_BYTES;
 use crate::shell_command::quoted_path;

@@ -186,7 +186,7 @@ impl StudyReporter {
     }
 }
 
-impl gameday_experiments::study::Progress for StudyReporter {
+impl gameday_studies::study::Progress for StudyReporter {
     fn planned(&self, cells: usize) {
         if let Ok(mut state) = self.state.lock() {
             state.planned += cells;

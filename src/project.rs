@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use gameday_spec::text::{self, Code, Diagnostic, Source};
+use gameday_files::paths::stays_inside;
+use gameday_loader::text::{self, Code, Diagnostic, Source};
 use gameday_syntax::composition::is_scenario;
 use gameday_syntax::scan::root_name;
 use import::layout::targets::Target;
-use import::paths::stays_inside;
 use serde::Deserialize;
 
 use crate::targets::check_links;
@@ -54,7 +54,7 @@ impl Project {
             return Ok(None);
         }
         check_links([&path])?;
-        let text = std::fs::read(&path).and_then(sim_core::text::decode);
+        let text = std::fs::read(&path).and_then(gameday_files::text::decode);
         let text = text.with_context(|| format!("cannot read {}", path.display()))?;
         ensure!(!text.trim().is_empty(), "{} is empty; delete it, or write `Project()` in it", path.display());
         if root_name(&text) != "Project" && (is_scenario(&text) || ["Study", "Assumptions"].contains(&root_name(&text)))

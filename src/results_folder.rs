@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use edited_files::{CHECKSUMS, checksum};
-use import::paths;
+use gameday_files::paths;
 use partial_results::Partial;
 use serde_json::{Value, json};
 use sim_core::rng::hash_name;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use gameday_syntax::source::has_ron_extension;
 
 use crate::results_folder;

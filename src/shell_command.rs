@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 pub(crate) use gameday_api::shell_words::{options, quoted};
-use import::paths::{in_real_folder, shown};
+use gameday_files::paths::{in_real_folder, shown};
 
 /// Options that take a value and do not affect results.
 const WITH_VALUE: [&str; 11] = [

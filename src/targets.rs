@@ -4,7 +4,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use gameday_spec::text::did_you_mean;
+use gameday_loader::text::did_you_mean;
 use import::layout::targets::{Target, discover};
 use import::layout::{Disk, Input, Request};
 

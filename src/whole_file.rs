@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
-use import::paths::{canonical, parent};
+use gameday_files::paths::{canonical, parent};
 use tempfile::NamedTempFile;
 
 /// The start and the end of the name of a temporary file.

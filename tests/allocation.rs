@@ -11,8 +11,8 @@ use std::path::Path;
 use allocation_counter::{AllocationInfo, measure};
 use gameday_engine::assemble::assemble;
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
-use gameday_spec::text::Source;
+use gameday_loader::layout::Layout;
+use gameday_loader::text::Source;
 use models::world::World;
 use sim_core::{Seed, Sim, SimDuration, Time};
 

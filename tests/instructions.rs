@@ -9,7 +9,7 @@
 
 use std::process::{Command, ExitCode};
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use gameday_test_support::{sampled, skip};
 use sim_core::SimDuration;
 

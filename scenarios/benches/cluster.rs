@@ -8,7 +8,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 
 const RUNS: usize = 5;
 

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::component::model_server::{Limits, Policy, Request, Scheduler};
 
 const HOUR: &str = r#"Scenario(

@@ -5,7 +5,7 @@
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use sim_core::SimDuration;
 
 mod paths;

@@ -25,8 +25,8 @@
 use std::path::Path;
 
 pub use gameday_analysis::{built_in, load, parse};
-use gameday_spec::text::Source;
-pub use gameday_spec::{Loaded, inputs, outages, schema, text};
+use gameday_loader::text::Source;
+pub use gameday_loader::{Loaded, inputs, outages, schema, text};
 use sim_core::order::Order;
 
 /// Runs a loaded scenario.
@@ -36,7 +36,7 @@ pub mod run {
 
 /// The path and description of each scenario file in `folder`. Empty if the folder cannot be read.
 pub fn library(folder: &Path) -> Vec<(String, String)> {
-    let about = |file: &str| gameday_spec::description(&Source::read(file)?);
+    let about = |file: &str| gameday_loader::description(&Source::read(file)?);
     files(folder, |file| about(file).map_err(|mistake| mistake.message))
 }
 
@@ -63,7 +63,7 @@ fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
 
 /// The path and description of each study file in `folder`. Empty if the folder cannot be read.
 pub fn studies(folder: &Path) -> Vec<(String, String)> {
-    let about = |file: &str| gameday_experiments::study::Request::read(file).map(|request| request.description);
+    let about = |file: &str| gameday_studies::study::Request::read(file).map(|request| request.description);
     files(folder, |file| about(file).map_err(|found| found.0[0].message.clone()))
 }
 

@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use planning::Target;
+use gameday_capacity::Target;
 use sim_core::{Ratio, SimDuration};
 
 use super::study::{Repetitions, STATISTICS, budget};

@@ -113,7 +113,7 @@ pub(crate) enum Moment {
 
 fn moment(text: &str) -> Result<Moment, String> {
     // A smaller number is a duration without its unit, rather than a Unix time.
-    let date = telemetry::time::parse(text).filter(|seconds| *seconds > 1e8).map(Moment::At);
+    let date = gameday_files::dates::parse(text).filter(|seconds| *seconds > 1e8).map(Moment::At);
     date.or_else(|| text.parse().ok().map(Moment::Ago))
         .ok_or_else(|| "expected a duration such as 30min, or a time such as 2026-11-27T09:00:00Z".to_owned())
 }

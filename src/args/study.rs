@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Args;
-use gameday_experiments::study::{Design, Share, WarmUp};
+use gameday_studies::study::{Design, Share, WarmUp};
 use sim_core::{Ratio, SimDuration};
 
 use super::{CHECKS, Format, Gate, Overrides, ProgressStyle, RESULTS, RUNS, Selection, WORK, threads};

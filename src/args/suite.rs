@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
-use gameday_experiments::study::Share;
+use gameday_studies::study::Share;
 use sim_core::Ratio;
 
 use super::{CHECKS, Format, ProgressStyle, RESULTS, Shard, WORK, threads};

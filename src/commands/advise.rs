@@ -1,6 +1,6 @@
 //! `gameday advise`: ranks candidate changes by simulating them on identical traffic.
 //!
-//! The ranking algorithm is in `gameday_experiments::study`. This module sets its budget and prints the ranking.
+//! The ranking algorithm is in `gameday_studies::study`. This module sets its budget and prints the ranking.
 
 mod answer;
 mod json;
@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use gameday_experiments::study::{Factor, Request, Share, Store, Work};
-use gameday_spec::text::{Code, Diagnostic, Diagnostics};
+use gameday_loader::text::{Code, Diagnostic, Diagnostics};
+use gameday_studies::study::{Factor, Request, Share, Store, Work};
 use rayon::ThreadPool;
 
 use crate::args::{AdviseArgs, Format};

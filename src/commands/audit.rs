@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::bail;
+use gameday_review::Assumptions;
+use gameday_review::audit::{self, Audit, Settings, Subject};
+use gameday_studies::trials::runner::{Error, Runner};
 use gameday_syntax::composition::is_composing;
 use import::layout::targets::LoadError;
-use planning::review::audit::{self, Audit, Settings, Subject};
-use planning::{Assumptions, Error, Runner};
 use serde::Serialize;
 use serde_json::json;
 use sim_core::order::Order;

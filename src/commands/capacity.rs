@@ -8,7 +8,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
-use planning::{Capacity, Error, Question, Runner, Status, Survive};
+use gameday_capacity::{Capacity, Question, Status, Survive};
+use gameday_studies::trials::runner::{Error, Runner};
 use serde_json::json;
 
 use crate::args::{CapacityArgs, Format, Lost};
@@ -123,9 +124,9 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
 
 /// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.
 fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
-    let gameday_spec::Loaded { scenario, inputs, .. } = question.internal_scenario();
+    let gameday_loader::Loaded { scenario, inputs, .. } = question.internal_scenario();
     let found =
-        gameday_spec::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
+        gameday_loader::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
     let mut caveats: Vec<String> = found.map(|caveat| caveat.message).collect();
     let highest = capacity.sizing.as_ref().map(|sizing| sizing.rate).or(capacity.max_rate).unwrap_or(capacity.tried.1);
     if scenario.calibration.is_some() && highest > capacity.rate {

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use gameday_experiments::study::{Request, WarmUp};
-use gameday_spec::text::Diagnostics;
+use gameday_loader::text::Diagnostics;
+use gameday_studies::study::{Request, WarmUp};
 use serde_json::{Value, json};
 
 use crate::args::{CheckArgs, Format};

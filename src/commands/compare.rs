@@ -13,12 +13,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use gameday_analysis::record::RunRecord;
-use gameday_experiments::paired::relative_change;
-use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
-use gameday_experiments::study::{
+use gameday_loader::text::Diagnostics;
+use gameday_studies::paired::relative_change;
+use gameday_studies::study::gate::{Change, Observed, REPLICATIONS_MAX};
+use gameday_studies::study::{
     CellName, Contrast, MARGIN, Record, Replications, Request, StudyAssessment, Variant, across_metrics, split_outside,
 };
-use gameday_spec::text::Diagnostics;
 use gate::Gate;
 use reports::ranking::Ranking;
 use reports::terminal::ranked_study;

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_loader::text::{Diagnostics, Source};
 use gameday_syntax::composition::is_scenario;
 use gameday_syntax::scan::root_name;
 use gameday_syntax::tree::Item;

@@ -6,10 +6,10 @@ pub(super) mod overview;
 use std::path::Path;
 
 use anyhow::anyhow;
-use gameday_spec::catalog::examples;
-use gameday_spec::catalog::search::{Group, search};
-use gameday_spec::catalog::{self, Choice, Setting};
-use gameday_spec::text::closest;
+use gameday_loader::catalog::examples;
+use gameday_loader::catalog::search::{Group, search};
+use gameday_loader::catalog::{self, Choice, Setting};
+use gameday_loader::text::closest;
 use serde_json::json;
 
 use crate::args::{Format, ListArgs};

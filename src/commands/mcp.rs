@@ -16,7 +16,7 @@ use std::process::Stdio;
 use std::{env, fs};
 
 use anyhow::Context;
-use import::paths::canonical;
+use gameday_files::paths::canonical;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, ListToolsResult,
     PaginatedRequestParams, ProgressNotificationParam, ServerCapabilities, ServerConfig,

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context, bail};
-use gameday_experiments::study::{Configurations, Finished, Share, Work, analyse};
+use gameday_studies::study::{Configurations, Finished, Share, Work, analyse};
 
 use crate::args::MergeArgs;
 use crate::console::Console;

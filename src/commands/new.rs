@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use gameday_analysis::built_in;
-use gameday_spec::text::did_you_mean;
+use gameday_loader::text::did_you_mean;
 use import::layout::Request;
 use import::layout::targets::discover;
 

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use gameday_experiments::play::Session;
-use gameday_spec::text::Diagnostics;
+use gameday_loader::text::Diagnostics;
+use gameday_play::Session;
 use scripting::Failure;
 use serde_json::{Value, json};
 

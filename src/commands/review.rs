@@ -17,8 +17,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::Context;
-use planning::Runner;
-use planning::review::{Proposal, Review, Side, Verdict};
+use gameday_review::{Proposal, Review, Side, Verdict};
+use gameday_studies::trials::runner::Runner;
 use reports::review::Report;
 use serde_json::json;
 use sim_core::results;
@@ -191,7 +191,7 @@ pub(super) fn print(
 /// Copies the data files that a finding's scenario `text` uses from `place` into the results folder. Returns the scenario
 /// text with the paths updated.
 pub(super) fn with_data_files(name: &str, place: &Path, text: &str, folder: &mut Folder) -> anyhow::Result<String> {
-    let Ok(loaded) = gameday_analysis::parse(&gameday_spec::text::Source::new(name, text), place) else {
+    let Ok(loaded) = gameday_analysis::parse(&gameday_loader::text::Source::new(name, text), place) else {
         return Ok(text.to_owned());
     };
     data_files::copy(&data_files::read(name, &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))

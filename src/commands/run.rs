@@ -17,8 +17,8 @@ use gameday_analysis::built_in;
 use gameday_analysis::report::{self, Report, SampledReport};
 use gameday_analysis::run::Run;
 use gameday_api::summary;
-use gameday_spec::Loaded;
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_loader::Loaded;
+use gameday_loader::text::{Diagnostics, Source};
 use reports::terminal;
 use sim_core::condition::is_judged;
 use sim_core::results::{Results, Score, Verdict};
@@ -77,9 +77,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let mut verdict = assessment.verdict();
     if loaded.scenario.has_scorecard() && !run.interrupted {
         let scores = score(&loaded, &run, args, console, stop)?;
-        verdict = gameday_experiments::scorecard::verdict(&loaded, &assessment, &scores);
-        gameday_experiments::scorecard::attach(&loaded, &mut explanation, scores.clone());
-        gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
+        verdict = gameday_studies::scorecard::verdict(&loaded, &assessment, &scores);
+        gameday_studies::scorecard::attach(&loaded, &mut explanation, scores.clone());
+        gameday_studies::scorecard::attach(&loaded, &mut run.results, scores);
     }
 
     let mut summary = summary::object(&run);
@@ -222,7 +222,7 @@ fn confirm(
 ) -> anyhow::Result<bool> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
     let confirm = |results: &mut Results| {
-        gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, results, &reporter, stop)
+        gameday_studies::confirm::confirm(&loaded.scenario, &loaded.inputs, results, &reporter, stop)
     };
     let replication = |results: &Results| results.triggers.first().map(|attribution| attribution.replication);
 
@@ -303,7 +303,7 @@ fn score(
 ) -> anyhow::Result<Vec<Score>> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
     let threads = threads::pool(args.threads)?;
-    let scores = threads.install(|| gameday_experiments::scorecard::score(loaded, &run.results, &reporter, stop));
+    let scores = threads.install(|| gameday_studies::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {
         console.note("no scorecard: its runs were interrupted or exceeded the simulation size limit");

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use gameday_experiments::study::{Fingerprint, Progress, Store};
+use gameday_studies::study::{Fingerprint, Progress, Store};
 use output::{FindingAnalysis, SearchReport};
 use search::{Finding, Goal, Limits, ScheduledFault, SearchedScenario, Strategy};
 use serde_json::{Value, json};

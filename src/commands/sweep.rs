@@ -1,6 +1,6 @@
 //! `gameday sweep`: runs replications of a scenario for each combination of parameters. See docs/guides/sweeps.md.
 
-use gameday_experiments::study::{Request, Share, analyse};
+use gameday_studies::study::{Request, Share, analyse};
 use serde_json::json;
 
 use crate::args::{Format, Shard, SweepArgs};
@@ -63,7 +63,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
 }
 
 /// Builds the study from the file and the command-line options.
-fn request(args: &SweepArgs) -> Result<Request, gameday_spec::text::Diagnostics> {
+fn request(args: &SweepArgs) -> Result<Request, gameday_loader::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.all());
     request.set.extend(args.over.overrides());

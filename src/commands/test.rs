@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context, ensure};
-use gameday_spec::text::Diagnostics;
+use gameday_loader::text::Diagnostics;
 use rayon::ThreadPool;
 use reports::suite::{Outcome, Status, Suite};
 use serde_json::json;

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use gameday_analysis::Template;
-use gameday_spec::schema::Scenario;
-use measured::verification::{ComparedMetric, Prediction, Verification, verify as compare};
+use gameday_calibration::verification::{ComparedMetric, Prediction, Verification, verify as compare};
+use gameday_loader::schema::Scenario;
 use reports::answer::Answer;
 use reports::terminal::{paragraph, quantity};
 use reports::verification::{ComparedTest, HEADINGS};

@@ -18,9 +18,9 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::run::replay_with_sides;
 use gameday_engine::measure::chaos::{ChaosMeter, InjectionRecord};
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Fault, Scenario};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Fault, Scenario};
 use import::chaos_mesh::{Action, Correspondence};
 use models::chaos::Sides;
 use serde_json::Value;

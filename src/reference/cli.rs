@@ -1,7 +1,7 @@
 //! The tables of exit codes, subcommands and options.
 
 use clap::{Arg, Command, CommandFactory};
-use gameday_spec::catalog::codes;
+use gameday_loader::catalog::codes;
 
 use super::markdown::{anchor, code, escape, paragraph, table};
 use crate::args::Cli;

@@ -13,7 +13,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use gameday_spec::catalog::{codes, definitions};
+use gameday_loader::catalog::{codes, definitions};
 use import::chaos_mesh::{CORRESPONDENCES, Direction, WITHOUT_COUNTERPART};
 
 use self::markdown::{code, escape, table};
@@ -115,7 +115,7 @@ fn prometheus_series() -> String {
     let labels = |labels: &str| if labels.is_empty() { String::new() } else { code(labels) };
     let mut text = "## Prometheus series\n".to_owned();
     let mut previous = Vec::new();
-    for section in gameday_spec::series::sections() {
+    for section in gameday_loader::series::sections() {
         let rows = section.metrics.iter().map(|(name, own, about)| vec![code(name), labels(own), escape(about)]);
         let rows: Vec<_> = rows.collect();
         let metrics = match rows == previous {

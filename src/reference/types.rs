@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::catalog::definitions::{Definition, Description, Field, TypePart, Variant};
+use gameday_loader::catalog::definitions::{Definition, Description, Field, TypePart, Variant};
 
 use super::markdown::{anchor, code, escape, paragraph, table};
 

@@ -6,8 +6,8 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use gameday_analysis::built_in;
-use gameday_spec::{DataFiles, Loaded};
-use import::paths::stays_inside;
+use gameday_files::paths::stays_inside;
+use gameday_loader::{DataFiles, Loaded};
 
 /// A data file that a scenario refers to, with only what the scenario reads from it.
 pub(crate) struct DataFile {

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use gameday_experiments::study::{Cell, Record};
+use gameday_studies::study::{Cell, Record};
 use sim_core::format::{self, FormatError};
 use sim_core::rng::{hash_name, mix};
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use gameday_experiments::study::Plan;
+use gameday_studies::study::Plan;
 use sim_core::study::StudyResults;
 
 use super::{Simulator, legacy_sweep, read_json};

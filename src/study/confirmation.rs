@@ -1,7 +1,7 @@
 //! The `gameday test` command that confirms the winner of a study on a full sample of replications.
 
 use gameday_api::study::StudyVerdict;
-use gameday_experiments::study::{Plan, Request};
+use gameday_studies::study::{Plan, Request};
 use sim_core::study::StudyResults;
 
 use crate::console::Console;

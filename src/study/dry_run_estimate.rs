@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use gameday_analysis::run;
-use gameday_experiments::study::{Plan, Repeat, Study};
+use gameday_studies::study::{Plan, Repeat, Study};
 
 /// The maximum number of configurations that are timed to estimate a sweep's duration.
 const TRIED: usize = 5;

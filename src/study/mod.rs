@@ -12,10 +12,10 @@ pub(crate) use self::confirmation::{StudiedScenario, confirmation};
 use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
 pub(crate) use gameday_api::study::{Addition, StudyVerdict, rank};
-use gameday_experiments::study::{
+use gameday_loader::text::Diagnostics;
+use gameday_studies::study::{
     Contrast, Finished, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
 };
-use gameday_spec::text::Diagnostics;
 use rayon::ThreadPool;
 pub(crate) use run_store::{Cells, cell_files, of_run};
 use serde_json::json;

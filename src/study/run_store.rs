@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use gameday_analysis::record::RunRecord;
-use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
+use gameday_studies::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
 
 use crate::results_folder::Folder;
 use crate::stored_results::Simulator;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use gameday_api::study::Addition;
-use gameday_experiments::study::Plan;
+use gameday_studies::study::Plan;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde_json::json;
 use sim_core::digest::Digest;

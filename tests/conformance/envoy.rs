@@ -5,7 +5,7 @@ mod outliers;
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::balance::{BackendId, Balancer, BuildContext, Choice, Outliers, Picked, Pool, Priorities, Settled};
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};

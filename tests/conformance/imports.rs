@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use import::{File, Route, System};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::outcome::Outcome;
 use models::world::{Fact, World};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};

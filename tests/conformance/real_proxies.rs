@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use flate2::read::GzDecoder;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::{Scenario, Step};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::{Scenario, Step};
 use models::traffic::{Arrivals, Times};
 use models::world::{Fact, World};
 use serde::Deserialize;
@@ -177,7 +177,7 @@ impl Row {
         let mut scenario = with_plan(loaded.scenario, &unpacked(folder, &self.plan)?)?;
         scenario.duration += DRAIN_TIMEOUT;
         let inputs = Inputs::read(&scenario, Path::new(""));
-        if let Some(problem) = gameday_spec::validate::validate(&scenario, &inputs).first() {
+        if let Some(problem) = gameday_loader::validate::validate(&scenario, &inputs).first() {
             return Err(format!("{problem:?}"));
         }
         let run = |seed| {

@@ -13,8 +13,8 @@ use std::ops::Range;
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::outcome::Outcome;
 use models::service::ServiceId;
 use models::world::{Fact, Gauge, World};

@@ -1,6 +1,6 @@
 //! Loads and runs the scenarios in `tests/incidents/`.
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use sim_core::results::Results;
 
 /// The path of a file in `tests/incidents/`.

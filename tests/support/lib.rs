@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 pub use short_scenarios::SHORT_SCENARIOS;
 use sim_core::results::Results;
 pub use temp_folder::TempFolder;
@@ -26,16 +26,6 @@ pub use written_tables::WrittenTables;
 /// the reason is an allowed one.
 pub fn skip(reason: &str) {
     skip::report(&test_name(), reason).unwrap();
-}
-
-/// Whether to skip the current test, which is a case of the long `suite`, because this run does not include it. Reports
-/// the skip.
-pub fn skip_long(suite: &str) -> bool {
-    let is_skipped = !slow_case_sampling::includes(suite, &test_name());
-    if is_skipped {
-        skip(slow_case_sampling::REASON);
-    }
-    is_skipped
 }
 
 /// Returns the `cases` of the long `suite` that this test run includes, and reports the rest as skipped.

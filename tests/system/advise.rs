@@ -17,10 +17,8 @@ const SHOP: &str = r#"Scenario(
 )"#;
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_recommends_the_same_effective_changes_with_one_or_two_threads() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
     let scratch = Scratch::new("advise", "shop.ron", SHOP);
     let advise = |more: &[&str]| {
         let output = scratch.run(&[&["advise", "shop.ron", "--runs", "60", "-q"], more].concat());
@@ -59,11 +57,8 @@ fn advise_recommends_disabling_retries_to_end_a_retry_storm() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("advise-mild", "shop.ron", SHOP);
     let limit = r#"expect=[(slo: "crowd", good: "99%", within: "250ms")]"#;
     let busy = ["--set", "workloads.crowd.rate=1400/s", "--set", limit];
@@ -73,11 +68,8 @@ fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
     let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
     let (code, text) = scratch.code_and_output(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
@@ -98,11 +90,8 @@ fn advise_reports_unmet_constraints_healthy_systems_and_invalid_options() {
 /// The scenario lists six unused services before the undersized one. The budget allows only a few candidate changes, so
 /// `advise` must start at the root cause.
 #[test]
+#[ignore = "long suite: commands"]
 fn changes_to_the_root_cause_are_tried_first() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let idle: String =
         (0..6).map(|number| format!(r#""idle {number}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let scratch =

@@ -41,11 +41,8 @@ fn a_sound_service_has_no_finding() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn two_weak_points_that_hide_each_other_are_found_together() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let recreated = web(2).replace(HOOK, "").replace("  selector:", "  strategy: {type: Recreate}\n  selector:");
     let scratch = Scratch::repository(&[("web.yaml", &(recreated.replace(PROBE, "") + BUDGET))]);
     // With so fast a start, a rolling update without a preStop hook loses as many requests as `Recreate`.
@@ -58,22 +55,16 @@ fn two_weak_points_that_hide_each_other_are_found_together() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn manifests_are_patched_in_place_with_their_comments() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::repository(&[("k8s/web.yaml", &weak("1"))]);
     assert_eq!(assert_patched(&scratch, ".", &ALL), " M k8s/web.yaml\n");
     assert!(scratch.read("k8s/web.yaml").contains("  replicas: 2 # Enough for the peak.\n"));
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_byte_order_mark_is_kept_and_another_encoding_is_named() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let manifest = format!("\u{feff}{}{BUDGET}", web(3).replace(HOOK, ""));
     let scratch = Scratch::repository(&[("web.yaml", &manifest)]);
     assert_eq!(assert_patched(&scratch, ".", &["no-pre-stop"]), " M web.yaml\n");
@@ -127,11 +118,8 @@ fn a_missing_hook_is_no_finding_if_the_proxy_retries_the_requests() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_blocking_budget_a_recreate_rollout_and_an_impatient_probe_are_patched() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let liveness = "          livenessProbe: {httpGet: {path: /live, port: 8080}, periodSeconds: 1, failureThreshold: 1, initialDelaySeconds: 30}\n";
     let text = web(3).replace("  selector:\n", "  strategy: {type: Recreate}\n  selector:\n") + liveness;
     let scratch =
@@ -149,11 +137,8 @@ fn a_pod_with_its_own_volume_gets_no_second_replica() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn an_overlay_is_patched_and_its_base_is_not() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     if !has_tools() {
         return;
     }
@@ -169,11 +154,8 @@ fn an_overlay_is_patched_and_its_base_is_not() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_values_of_an_application_are_patched_where_they_have_the_effect() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     if !has_tools() {
         return;
     }
@@ -200,11 +182,8 @@ fn the_values_of_an_application_are_patched_where_they_have_the_effect() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_scenario_and_a_compose_file_are_patched() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scenario = r#"Scenario(name: "a", duration: "1min", workloads: { "users": (to: "web", rate: "10/s") },
     services: {
         // The shop.
@@ -311,11 +290,8 @@ const BUSY_PAIR: &str = r#"Scenario(name: "pair", duration: "1min",
     expect: [(slo: "users", good: "95%", within: "1s")])"#;
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_finding_without_a_remedy_leads_to_advise() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::repository(&[("pair.ron", BUSY_PAIR)]);
     let audit = scratch.json(99, "audit pair.ron");
     let found = findings(&audit).iter().find(|own| own["kind"] == "zone-loss-fails").unwrap();

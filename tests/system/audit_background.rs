@@ -16,11 +16,8 @@ const ROUTES: &str = "---
 ";
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_route_to_an_outside_host_does_not_make_a_rollout_fail() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let caller = (web(3) + "          env: [{name: URL, value: 'http://WEB:8080'}]\n" + BUDGET).replace("web", "app");
     let scratch = Scratch::repository(&[("all.yaml", &[&web(3), BUDGET, ROUTES, &caller].concat())]);
     let audit = scratch.json(99, "audit");

@@ -24,11 +24,8 @@ fn candidates_come_first_and_are_then_confirmed_or_dismissed() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn ten_services_are_grouped_by_kind_within_80_lines() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let service = |index: usize| {
         let manifest = match index {
             0 => web(1).replace(PROBE, ""),

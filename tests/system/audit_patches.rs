@@ -54,11 +54,8 @@ fn chart(template: &str) -> Scratch {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_container_that_owns_the_port_gets_the_hook() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let delayed = r#"command: [sh, "-c", "sleep 10; nginx -s quit"]"#;
     let block = "          lifecycle:\n            preStop:\n              exec:\n                command:\n                \
                  - nginx\n                - -s\n                - quit\n";
@@ -78,8 +75,9 @@ fn the_container_that_owns_the_port_gets_the_hook() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_literal_text_of_a_template_is_patched() {
-    if crate::support::skip_long("commands") || !has_tools() {
+    if !has_tools() {
         return;
     }
 
@@ -93,8 +91,9 @@ fn the_literal_text_of_a_template_is_patched() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn an_action_of_a_template_is_never_overwritten() {
-    if crate::support::skip_long("commands") || !has_tools() {
+    if !has_tools() {
         return;
     }
 
@@ -104,8 +103,9 @@ fn an_action_of_a_template_is_never_overwritten() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_new_budget_for_a_chart_is_shown_but_is_no_patch() {
-    if crate::support::skip_long("commands") || !has_tools() {
+    if !has_tools() {
         return;
     }
 

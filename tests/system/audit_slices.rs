@@ -76,11 +76,8 @@ fn slices_keep_the_findings_of_generated_systems() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_slice_replaces_only_the_services_that_its_subject_cannot_affect() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     // s0 calls the subject, which calls db. It also calls other, which takes `steps`.
     let reproducer = |steps: &str, rest: &str| {
         let services = [

@@ -150,17 +150,15 @@ fn values(browser: &Browser, chart: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn a_run_report_is_accessible() {
     let Some((browser, scratch)) = opened("run", &RUN) else { return };
     check_page(&browser, &scratch);
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn a_study_report_is_accessible() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     let factors = [
         "--param",
         "services.stock.balancer=Random,RoundRobin,LeastConnections",
@@ -175,11 +173,8 @@ fn a_study_report_is_accessible() {
 
 /// All input methods share one browser, because starting it takes most of the time.
 #[test]
+#[ignore = "long suite: tools"]
 fn charts_respond_to_mouse_keyboard_and_touch() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     let Some((browser, scratch)) = opened("explored", &RUN) else { return };
     for way in [by_mouse, by_switches, by_keys, by_time_link, by_finger] {
         browser.open(&url(&scratch));
@@ -295,6 +290,7 @@ fn by_finger(browser: &Browser, _: &Scratch) {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn comparison_charts_show_the_same_values_for_a_variant_as_a_separate_run_of_it() {
     let more = "services.stock.replicas=6";
     let Some((browser, scratch)) = opened("variants", &["compare", "shop.ron", "--set", more, "--reps", "2"]) else {
@@ -311,6 +307,7 @@ fn comparison_charts_show_the_same_values_for_a_variant_as_a_separate_run_of_it(
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_page_checks_detect_a_broken_page() {
     let Some(browser) = Browser::start() else { return };
     let broken_page = r#"<!DOCTYPE html><html><head><meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src *"></head>

@@ -1,7 +1,7 @@
 //! Tests that the built-in scenario library works from a folder outside the checkout's `scenarios/`.
 
 use gameday_analysis::built_in;
-use gameday_experiments::study::Fingerprint;
+use gameday_studies::study::Fingerprint;
 
 use crate::support::scratch::Scratch;
 use crate::support::{self, SHORT_SCENARIOS};

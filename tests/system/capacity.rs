@@ -67,11 +67,8 @@ fn mean_response(servers: u32, rate: f64) -> f64 {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_capacity_of_mmc_queues_is_within_five_percent_of_theory() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let of_mean =
         |servers| (1..100 * servers).map(f64::from).rfind(|rate| mean_response(servers, *rate) < 0.02).unwrap();
     let mean = r#"(metric: "latency.mean", below: "20ms")"#;
@@ -167,11 +164,8 @@ fn retries_prevent_recovery_from_overload_even_below_the_capacity_limit() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn losing_a_pod_node_or_zone_lowers_capacity() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let zoned =
         CHAIN.replace("replicas: 2", "replicas: 3").replace("services:", r#"regions: { "eu": (zones: 3) }, services:"#);
     let scratch = Scratch::new("capacity-survive", "s.ron", &zoned.replace("workers: 32", "workers: None"));
@@ -188,11 +182,8 @@ fn losing_a_pod_node_or_zone_lowers_capacity() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn recommended_replica_counts_are_as_cheap_as_those_from_an_exhaustive_search() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("capacity-sizes", "s.ron", CHAIN);
     for (target, rate) in [("1x", 15), ("8x", 120)] {
         let (code, found) = capacity(&scratch, &format!("--for {target}"));
@@ -209,11 +200,8 @@ fn recommended_replica_counts_are_as_cheap_as_those_from_an_exhaustive_search() 
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn cpu_requests_hpa_limits_and_nodes_are_sized_together() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let text = r#"Scenario(
         name: "cluster", duration: "1min",
         nodes: { "pool": (count: 6, cpu: "2", memory: "8GiB", price: 0.5) },

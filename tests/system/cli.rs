@@ -109,11 +109,8 @@ fn a_broken_pipe_is_not_an_error() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn every_template_runs() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = with_hello("templates");
     let list = scratch.run(&["new", "--list"]);
     let names: Vec<&str> = text(&list.stdout).lines().filter_map(|line| line.split_whitespace().next()).collect();

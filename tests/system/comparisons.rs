@@ -82,7 +82,7 @@ fn each_built_in_study_runs_by_name_and_as_a_copy() {
         ("rollouts", "Canary", "rollout-shop"),
         ("failovers", "Patroni, synchronous", "differences-data-lost"),
     ] {
-        if study == "raft-settings" || !crate::support::skip_long("commands") {
+        if study == "raft-settings" || crate::support::slow_case_sampling::includes("commands", study) {
             assert_has(&scratch.expect(0, &format!("sweep {study}")), &[&format!("Choose {choice}"), "Verdict: pass"]);
             assert!(scratch.0.join(format!("results/{study}-sweep/plots/{chart}.png")).exists(), "{study}");
         }

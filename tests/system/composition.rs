@@ -100,11 +100,8 @@ fn a_sweep_varies_parameters_and_environments_and_writes_a_numeric_table() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn saved_results_are_small_files_that_extend_the_original() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("composed-save", "web.ron", WEB);
     scratch.write("saved/README", "");
     for (command, searched, saved) in [
@@ -156,11 +153,8 @@ fn a_file_that_extends_an_import_survives_the_next_import() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn the_layout_of_a_guess_does_not_change_a_review() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scenario = |workers: u32, sleep: &str| {
         format!(
             r#"Scenario(name: "a \"b", duration: "2min",
@@ -204,16 +198,13 @@ fn percentiles_give_a_distribution_that_has_them() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn every_example_of_list_runs() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("list-examples", "requests.csv", "t_s,requests,cpu_ms\n0,20,5\n30,20,6\n60,20,7\n");
-    for choice in gameday_spec::catalog::choices().iter().filter(|choice| choice.name != "metrics") {
-        let text = gameday_spec::catalog::examples::scenario(choice).expect(&choice.name);
+    for choice in gameday_loader::catalog::choices().iter().filter(|choice| choice.name != "metrics") {
+        let text = gameday_loader::catalog::examples::scenario(choice).expect(&choice.name);
         assert!(text.contains(&choice.name), "{text}");
-        let loaded = gameday_analysis::parse(&gameday_spec::text::Source::new("example", &text), &scratch.0);
+        let loaded = gameday_analysis::parse(&gameday_loader::text::Source::new("example", &text), &scratch.0);
         let loaded = loaded.unwrap_or_else(|errors| panic!("{text}{errors}"));
         let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
         assert!(run.results.events > 0, "{text}");

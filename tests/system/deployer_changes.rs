@@ -22,6 +22,7 @@ fn assert_doubt(scratch: &Scratch, [file, old, new]: [&str; 3], reason: &str) {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn the_chart_of_a_removed_release_does_not_take_its_place() {
     if !has_tools() {
         return;
@@ -38,6 +39,7 @@ fn the_chart_of_a_removed_release_does_not_take_its_place() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_deployer_without_objects_of_its_own_is_reviewed() {
     if !has_tools() {
         return;

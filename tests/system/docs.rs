@@ -15,7 +15,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use gameday_test_support::WrittenTables;
 use sim_core::metric;
 use sim_core::results::Verdict;
@@ -101,7 +101,7 @@ impl Page {
 
     /// Loads the first scenario that contains `needle`, with overrides.
     fn scenario(&self, needle: &str, overrides: &[&str]) -> Loaded {
-        let mut source = gameday_spec::text::Source::new(self.path.as_str(), self.block(needle));
+        let mut source = gameday_loader::text::Source::new(self.path.as_str(), self.block(needle));
         for text in overrides {
             source = source.set(text).unwrap_or_else(|error| panic!("{error:?}"));
         }
@@ -258,10 +258,8 @@ macro_rules! pages {
         const TESTED: &[&str] = &["README.md", "docs/getting-started.md", $(concat!("docs/", $name, ".md")),*];
         $(
             #[test]
+            #[ignore = "long suite: commands"]
             fn $test() {
-                if support::skip_long("commands") {
-                    return;
-                }
                 run_page(concat!("docs/", $name, ".md"));
             }
         )*
@@ -362,7 +360,7 @@ fn every_complete_scenario_is_valid() {
         for block in page.blocks.iter().filter(is_scenario) {
             // Write the page's data files first, because the scenario may refer to them.
             let scratch = page.scratch("docs-valid");
-            let source = gameday_spec::text::Source::new(page.path.as_str(), block.text.as_str());
+            let source = gameday_loader::text::Source::new(page.path.as_str(), block.text.as_str());
             if let Err(error) = gameday_analysis::parse(&source, &scratch.0) {
                 panic!("{}", error.render(false));
             }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use gameday_syntax::tree::Item;
 use sim_core::rng::mix;
 
@@ -52,6 +52,7 @@ fn fmt_rewrites_files_and_check_only_reports_them() {
 }
 
 #[test]
+#[ignore = "needs Neovim"]
 fn neovim_gets_diagnostics_fixes_completion_hover_definitions_and_formatting() {
     let probe =
         Command::new("nvim").args(["--clean", "--headless", "+lua os.exit(1 - vim.fn.has('nvim-0.11'))"]).output();

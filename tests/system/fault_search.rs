@@ -92,11 +92,8 @@ fn a_dependency_shared_with_the_fallback_is_a_single_point_of_failure() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn results_do_not_depend_on_the_thread_count() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("search-threads", "shop.ron", SHOP);
     for goal in ["ok_share > 80%", "good again within 5s"] {
         let on = |threads| {
@@ -115,11 +112,8 @@ fn search_loosens_a_goal_that_is_already_violated_without_faults() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn search_finds_a_retry_storm_that_outlasts_its_fault() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("search-recovery", "shop.ron", SHOP);
     let goal = ["--expect", "good again within 30 seconds after the last fault"];
     assert_eq!(search(&scratch, &[goal, ["--set", "components.money.once=true"]].concat()).0, 0);

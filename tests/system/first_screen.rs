@@ -125,11 +125,8 @@ fn a_sweep_of_sizes_fails_if_none_passes_at_one_of_its_loads() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn no_sweep_passes_on_its_lightest_load() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("first-screen-designs", "api.ron", OVERLOADED);
     for (options, verdict) in [
         ("--param params.load=40/s,400/s", "fail"),

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::{Template, built_in};
-use gameday_experiments::study::{Fingerprint, Request, WarmUp};
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
+use gameday_studies::study::{Fingerprint, Request, WarmUp};
 
 use crate::support::scratch::Scratch;
 
@@ -35,11 +35,8 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn overriding_a_parsed_scenario_matches_reparsing_it_for_candidate_changes_to_library_scenarios() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let mut valid = 0;
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();

@@ -164,11 +164,8 @@ fn a_run_is_inconclusive_if_new_pods_lack_a_resource_that_a_quota_counts() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch();
     let quota = r#"quotas={ "team": (services: ["web"], cpu: "3") }"#;
     assert!(run(&scratch, 99, &[RELEASE, quota]).contains("a ResourceQuota has no room for more pods of web"));
@@ -176,11 +173,8 @@ fn a_quota_is_the_root_cause_of_a_blocked_rollout_and_advise_raises_it() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_finds_the_fixes_for_scheduling_rules_that_block_a_rollout_or_a_drain() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch();
     let apart = r#"services.web.pod.apart=[(labels: { "app": "web" }, on: Node)]"#;
     assert!(expect(&scratch, 0, "advise c.ron", &[RELEASE, apart]).contains("only the pods of the same version apart"));

@@ -1,7 +1,7 @@
 //! Tests that the settings which the released Rust types lack behave as all others do.
 
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::Source;
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::Source;
 
 use crate::support::scratch::Scratch;
 

@@ -7,8 +7,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use gameday_experiments::play::Session;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
+use gameday_play::Session;
 use serde_json::{Value, json};
 use sim_core::rng::hash_words;
 

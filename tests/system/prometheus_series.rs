@@ -49,11 +49,8 @@ fn firing_at(alerts: &str, time: usize) -> Value {
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn promtool_fires_the_same_alerts_as_the_simulation_on_the_exported_metrics() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     if Command::new("promtool").arg("--version").output().is_err() {
         return crate::support::skip("promtool is not installed (Debian: prometheus)");
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use gameday_spec::catalog;
-use gameday_spec::text::did_you_mean;
+use gameday_loader::catalog;
+use gameday_loader::text::did_you_mean;
 use serde_json::Value;
 
 use crate::support;
@@ -41,7 +41,7 @@ fn page(name: &str) -> String {
 }
 
 fn study_schema() -> Value {
-    serde_json::from_str(include_str!("../../crates/spec/src/catalog/study.json")).unwrap()
+    serde_json::from_str(include_str!("../../crates/loader/src/catalog/study.json")).unwrap()
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn collect_names(schema: &Value, names: &mut BTreeSet<String>) {
 #[test]
 fn every_schema_field_and_variant_has_a_row_in_the_reference() {
     // `catalog::file()` also has the strategies that other tests register in this process.
-    let stored = include_str!("../../crates/spec/src/catalog/schema.json");
+    let stored = include_str!("../../crates/loader/src/catalog/schema.json");
     let mut names = BTreeSet::from(["format".to_owned()]);
     collect_names(&serde_json::from_str(stored).unwrap(), &mut names);
     collect_names(&study_schema(), &mut names);
@@ -254,11 +254,8 @@ fn every_link_leads_to_a_file_and_to_exactly_one_heading() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn list_accepts_aliases_and_kubernetes_names() {
-    if support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("reference-list", "empty", "");
     for (name, expected) in [
         ("pdb", "MaxUnavailable"),

@@ -30,11 +30,8 @@ fn run_reports_the_resilience_score_and_fails_below_the_minimum() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn each_command_enforces_the_minimum_resilience_score_or_warns_that_it_was_not_checked() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let text = std::fs::read_to_string(crate::support::folder().join("resilience-score.ron")).unwrap();
     let scratch = Scratch::new("resilience-gates", "base.ron", &text.replace("100/s", "20/s"));
     // Write `pr.ron`, a copy of the base scenario that lacks the minimum score, the fallback and the call policies. It

@@ -315,10 +315,8 @@ fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
 /// Kills 200 runs while they replace their results, each at some point between writing the first new file and removing
 /// the last old one.
 #[test]
+#[ignore = "long suite: commands"]
 fn a_killed_run_leaves_either_the_old_or_the_new_results() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
     let scratch = with_tiny("kill");
     // Keep the run too short to have charts, because they are the slowest part to write.
     let run = ["run", "tiny.ron", "-q", "--duration", "10ms"];
@@ -387,11 +385,8 @@ fn a_mount_point_in_a_results_folder_is_not_touched() {
 
 /// One of the two configurations retries so often that it exceeds the simulator's limit on work in flight.
 #[test]
+#[ignore = "long suite: commands"]
 fn a_study_continues_when_one_configuration_exceeds_the_limits() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = with_tiny("too_much");
     let retry = r#"Retry(attempts: 1000, first: "0s")"#;
     let common = format!("workloads.w.policies=[{retry}, {retry}, {retry}]");

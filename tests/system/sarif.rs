@@ -60,6 +60,7 @@ fn a_deleted_file_keeps_its_path() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn each_chart_that_no_longer_renders_is_shown_at_its_changed_file() {
     if !has_tools() {
         return;

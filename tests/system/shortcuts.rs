@@ -149,11 +149,8 @@ fn shortcuts_never_pass_a_failure_and_keep_98_percent_of_the_answers() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_drill_leaves_out_an_independent_team_and_still_finds_the_regression() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("shortcuts-teams", "old.ron", &System([0; 32]).text());
     let mut single = System([0; 32]);
     single.0[6] = 1;
@@ -168,11 +165,8 @@ fn a_drill_leaves_out_an_independent_team_and_still_finds_the_regression() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn an_audit_and_a_capacity_plan_are_identical_on_any_number_of_threads() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let mut system = System([0; 32]);
     system.0[2] = 1;
     let scratch = Scratch::new("shortcuts-threads", "old.ron", &system.text());

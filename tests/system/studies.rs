@@ -202,8 +202,7 @@ fn every_library_study_is_valid_and_documented() {
     files.sort();
     assert!(files.len() >= 2);
     for file in files {
-        let request =
-            gameday_experiments::study::Request::read(file.to_str().unwrap()).unwrap_or_else(|e| panic!("{e}"));
+        let request = gameday_studies::study::Request::read(file.to_str().unwrap()).unwrap_or_else(|e| panic!("{e}"));
         let prepared = request.whole_study(&Default::default()).unwrap_or_else(|e| panic!("{e}"));
         assert!(prepared.plan.goal.is_some() && prepared.plan.compares, "{}", file.display());
         let lesson = fs::read_to_string(&file).unwrap();

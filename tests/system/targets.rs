@@ -44,11 +44,8 @@ fn application(name: &str, source: &str) -> String {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn each_way_in_which_an_application_sets_a_value_is_followed() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let Some(scratch) = with_chart(&[("envs/prod.yaml", "replicas: 3\n")]) else { return };
     for (helm, file) in [
         ("valuesObject: {replicas: 3}", "app.yaml"),
@@ -67,11 +64,8 @@ fn each_way_in_which_an_application_sets_a_value_is_followed() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn applications_from_a_chart_or_a_generator_are_followed() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let from_chart =
         application("{{ .Values.name }}", "{path: charts/web, helm: {valuesObject: {{ toJson .Values.web }} }}");
     let set = |template: &str, more: &str| {
@@ -108,11 +102,8 @@ fn applications_from_a_chart_or_a_generator_are_followed() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_flux_release_gets_the_patches_and_variables_of_its_kustomization() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web}\nspec:\n  \
                    chart: {spec: {chart: ./charts/web, sourceRef: {kind: GitRepository, name: all}}}\n";
     let cluster = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps}\n\
@@ -133,11 +124,8 @@ fn a_flux_release_gets_the_patches_and_variables_of_its_kustomization() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_helmfile_is_evaluated_in_each_environment_and_runs_nothing() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let helmfile = "environments:\n  staging: {}\n  production:\n    values: [{count: 3}]\n---\n\
                     releases:\n- name: web\n  chart: charts/web\n  values: [web.yaml.gotmpl]\n";
     let values = "replicas: {{ .Values | get \"count\" 2 }}\n";
@@ -151,11 +139,8 @@ fn a_helmfile_is_evaluated_in_each_environment_and_runs_nothing() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_target_that_cannot_be_rendered_does_not_stop_the_others() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let remote = application("cache", "{chart: redis, repoURL: 'http://127.0.0.1:1', targetRevision: 1.0.0}");
     let Some(scratch) = with_chart(&[("cache.yaml", &remote), ("web.yaml", &application("web", "{path: charts/web}"))])
     else {
@@ -194,11 +179,8 @@ fn serve(folder: std::path::PathBuf) -> String {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn each_version_gets_its_own_chart_and_only_with_the_option_to_download() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     if !has_tools() {
         return;
     }
@@ -227,6 +209,7 @@ fn each_version_gets_its_own_chart_and_only_with_the_option_to_download() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_chart_sees_the_kinds_of_a_cluster_and_the_values_of_the_command_line() {
     let Some(scratch) = with_chart(&[]) else { return };
     let guarded = |api: &str| format!("{{{{- if .Capabilities.APIVersions.Has {api:?} }}}}\n{BUDGET}{{{{- end }}}}\n");
@@ -240,6 +223,7 @@ fn a_chart_sees_the_kinds_of_a_cluster_and_the_values_of_the_command_line() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn each_version_gets_its_own_commit_of_a_submodule() {
     if !has_tools() {
         return;
@@ -315,11 +299,8 @@ fn a_render_command_needs_the_option_and_comes_from_the_old_version() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_change_can_be_accepted_but_not_unnoticed() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = Scratch::repository(&[("prod/web.yaml", &web(3)), ("staging/web.yaml", &web(2))]);
     scratch.expect(0, "new project");
     scratch.commit();
@@ -341,11 +322,8 @@ fn a_change_can_be_accepted_but_not_unnoticed() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn no_edit_of_a_deployer_passes_without_being_followed_or_reported() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let set = "{apiVersion: argoproj.io/v1alpha1, kind: ApplicationSet, metadata: {name: all}, spec: {\n  \
                generators: [{list: {elements: [{a: b}]}}],\n  template: {metadata: {name: listed}, spec: {source: {path: charts/web}}}}}\n";
     let release = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: flux}, spec: {\n  \
@@ -380,6 +358,7 @@ fn no_edit_of_a_deployer_passes_without_being_followed_or_reported() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn the_defaults_of_a_chart_do_not_stand_in_for_an_application_that_cannot_be_read() {
     let Some(scratch) = with_chart(&[("app.yaml", &application("web", "{path: charts/web"))]) else { return };
     assert!(scratch.expect(1, "audit").contains("app.yaml cannot be read"));
@@ -389,11 +368,8 @@ fn the_defaults_of_a_chart_do_not_stand_in_for_an_application_that_cannot_be_rea
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_compose_project_for_development_is_simulated_only_if_it_is_named() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let compose = "services: {web: {build: ., ports: ['80'], scale: 3}}\n";
     let scratch = Scratch::repository(&[("compose.yaml", compose), ("k8s/production/web.yaml", &web(3))]);
     scratch.replace("compose.yaml", "scale: 3", "scale: 1");
@@ -425,6 +401,7 @@ fn alerting_rules_pass_and_a_new_template_or_a_removed_worker_is_no_regression()
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_overlay_can_use_a_file_elsewhere_in_its_repository() {
     let overlay = ("production/kustomization.yaml", "resources: [../shared/web.yaml]\n");
     let Some(scratch) = has_tools().then(|| Scratch::repository(&[overlay, ("shared/web.yaml", &web(3))])) else {
@@ -448,6 +425,7 @@ fn flux_refuses_a_repeated_key_that_kubectl_accepts() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_chart_is_rendered_without_the_secrets_of_its_pipeline() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata:\n  key: {{ required \"no key\" .Values.key | toString | b64enc }}\n";
     let Some(scratch) = with_chart(&[("charts/web/templates/secret.yaml", secret)]) else { return };
@@ -461,11 +439,8 @@ fn a_chart_is_rendered_without_the_secrets_of_its_pipeline() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_missing_dependency_matters_only_to_a_change_of_what_it_reads() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let chart = "apiVersion: v2\nname: web\nversion: 1.0.0\ndependencies:\n\
                  - {name: redis, alias: cache, version: 1.0.0, repository: 'http://127.0.0.1:1', condition: cached}\n";
     let values = "replicas: 3\ncached: true\ncache: {copies: 2}\nglobal: {class: fast}\n";
@@ -498,6 +473,7 @@ fn a_missing_dependency_matters_only_to_a_change_of_what_it_reads() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_overlay_with_a_remote_base_does_not_stop_those_beside_it() {
     let files = [
         ("web/prod/kustomization.yaml", "resources: [web.yaml]\n"),
@@ -520,6 +496,7 @@ fn a_folder_called_test_beside_production_is_an_environment() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn the_values_of_an_environment_are_found_beside_the_workflows_and_without_defaults() {
     let files = [(".github/environments/values.prod.yaml", "replicas: 3\n"), (".github/kind.yaml", &web(1))];
     let Some(scratch) = with_chart(&files) else { return };
@@ -531,6 +508,7 @@ fn the_values_of_an_environment_are_found_beside_the_workflows_and_without_defau
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_pipeline_supplies_the_values_that_a_chart_lacks_and_overrides_none() {
     let needs = "{{ if not .Values.allowed }}{{ fail \"not allowed\" }}{{ end }}{{ $key := .Values.aws.key }}";
     let workflow =
@@ -574,6 +552,7 @@ fn a_deploy_script_matters_only_where_it_decides_what_is_deployed() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_overlay_is_rendered_without_its_absent_or_encrypted_secrets() {
     let overlay = "resources: [web.yaml]\nsecretGenerator: [{name: web, envs: [.env]}]\ngenerators: [sops.yaml]\n";
     let sops = "apiVersion: viaduct.ai/v1\nkind: ksops\nmetadata: {name: keys}\n";

@@ -9,10 +9,10 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_availability::{Effort, Estimate, Halt, Indicator, Question, Replay, Session};
 use gameday_engine::alerting;
-use gameday_spec::Loaded;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::Loaded;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use models::requests::workload::WorkloadId;
 use sim_core::SimDuration;
 use sim_core::condition::{Condition, ConditionKind};

@@ -9,8 +9,8 @@ use std::cmp::Reverse;
 use std::fmt::Debug;
 
 use gameday_engine::measure::{Meter, Readings, ServiceMeter};
-use gameday_spec::layout::{Layout, each_call};
-use gameday_spec::schema::{During, Scenario, Service};
+use gameday_loader::layout::{Layout, each_call};
+use gameday_loader::schema::{During, Scenario, Service};
 use models::world::Gauge;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;

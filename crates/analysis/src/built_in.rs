@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::text::{Diagnostic, Source};
-use gameday_spec::{DataFiles, outages};
+use gameday_loader::text::{Diagnostic, Source};
+use gameday_loader::{DataFiles, outages};
 
 macro_rules! embed {
     ($suffix:literal: $($name:literal)*) => { &[$(($name, include_str!(concat!("../../../scenarios/", $name, $suffix)))),*] };

@@ -8,7 +8,7 @@
 
 use gameday_engine::event_loop::measured_from;
 use gameday_engine::measure::{Measure, Tally};
-use gameday_spec::schema::{LIMIT_DEFAULT, Scenario};
+use gameday_loader::schema::{LIMIT_DEFAULT, Scenario};
 use models::cluster::{PodState, SystemStatus, Unready};
 use models::outcome::Outcome;
 use models::world::World;

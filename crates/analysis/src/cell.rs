@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 
-use gameday_spec::Loaded;
-use gameday_spec::schema::Scenario;
+use gameday_loader::Loaded;
+use gameday_loader::schema::Scenario;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;
 use sim_core::metric_value::{Metric, MetricValue};

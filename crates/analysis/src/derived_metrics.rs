@@ -13,9 +13,9 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::Loaded;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Scenario, Service};
+use gameday_loader::Loaded;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Scenario, Service};
 pub use sim_core::metric::{AVAILABILITY, ERROR_RATE};
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::Results;

@@ -3,8 +3,8 @@
 //! For example, with `sample_every: "1min"`, an election and the queue that it causes fall into one interval. The
 //! replication is then repeated with the default interval, and its incidents are explained from that.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use sim_core::results::DegradedPeriod;
 use sim_core::trigger::Attribution;
 use sim_core::{SimDuration, Time};

@@ -3,9 +3,9 @@
 use std::sync::atomic::AtomicBool;
 
 use gameday_engine::monitor::{ScrapedSeries, record_series};
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use sim_core::Seed;
 
 /// Runs the first replication again, and returns the Prometheus series that its rules can query, sorted by metric name.

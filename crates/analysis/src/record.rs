@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::Loaded;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
+use gameday_loader::Loaded;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
 use models::world::World;
 use sim_core::Time;
 use sim_core::metric_value::MetricValue;

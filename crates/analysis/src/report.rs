@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::{Loaded, schema};
+use gameday_loader::{Loaded, schema};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::qualifications::{Calibration, CalibrationVerdict, Caveat, Guess};
 use sim_core::results::{Results, Verdict};
@@ -90,7 +90,7 @@ fn qualify(results: &mut Results, Loaded { scenario, inputs, guesses, .. }: &Loa
         let caveat = Caveat { path: "interrupted".to_owned(), message: message.to_owned(), help: help.to_owned() };
         qualifications.caveats.push(caveat);
     }
-    for problem in gameday_spec::validate::caveats(scenario, inputs) {
+    for problem in gameday_loader::validate::caveats(scenario, inputs) {
         let help = problem.help.unwrap_or_default();
         qualifications.caveats.push(Caveat { path: problem.path, message: problem.message, help });
     }

@@ -1,6 +1,6 @@
 //! Lists the safeguards that a recommended change removes. The scenario may have no fault that would show their loss.
 
-use gameday_spec::schema::{Scenario, Service};
+use gameday_loader::schema::{Scenario, Service};
 
 /// What `after` gives up compared with `before`, as noun phrases such as "the redundancy of web (1 replica)".
 pub fn given_up(before: &Scenario, after: &Scenario) -> Vec<String> {

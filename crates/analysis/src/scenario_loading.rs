@@ -3,8 +3,8 @@
 use std::io::Read;
 use std::path::Path;
 
-use gameday_spec::text::{Diagnostic, Diagnostics, Source};
-use gameday_spec::{Loaded, layout, schema, validate};
+use gameday_loader::text::{Diagnostic, Diagnostics, Source};
+use gameday_loader::{Loaded, layout, schema, validate};
 
 use crate::{Template, metrics};
 

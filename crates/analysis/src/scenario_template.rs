@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::{Diagnostics, Library, Source};
-use gameday_spec::{DataFiles, Loaded, OpenedFiles};
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::{Diagnostics, Library, Source};
+use gameday_loader::{DataFiles, Loaded, OpenedFiles};
 
 use crate::cell::Fingerprint;
 use crate::{built_in, metrics};
@@ -19,7 +19,7 @@ use crate::{built_in, metrics};
 /// }
 /// ```
 #[derive(Debug)]
-pub struct Template(gameday_spec::Template);
+pub struct Template(gameday_loader::Template);
 
 impl Template {
     /// Reads a scenario file or a built-in scenario, with the `overrides` that all variants share.
@@ -40,7 +40,7 @@ impl Template {
         let source = source.composed(folder, &built_in::all())?;
         let files = built_in::data_files(source.name(), folder);
         let files = if source.extends_built_in() { files.or_built_in(built_in::DATA) } else { files };
-        Ok(Template(gameday_spec::Template::new(source, files)?))
+        Ok(Template(gameday_loader::Template::new(source, files)?))
     }
 
     /// Parses `source`, whose name is its path among the `opened` files. It can also use every built-in file.
@@ -55,7 +55,7 @@ impl Template {
         let source = source.composed_in(&folder, &Library { built_in: &built_in::all(), unsaved: &unsaved })?;
 
         let files = DataFiles::in_folder(&folder).among(opened).or_built_in(built_in::DATA);
-        Ok(Template(gameday_spec::Template::new(source, files)?))
+        Ok(Template(gameday_loader::Template::new(source, files)?))
     }
 
     /// The text that variants start from.

@@ -15,7 +15,7 @@ use std::fmt;
 use std::path::Path;
 
 use gameday_analysis::assessment::Schedule;
-use gameday_spec::text::Diagnostics;
+use gameday_loader::text::Diagnostics;
 use scripting::Failure;
 
 pub use self::run::{Run, needs_estimate};

@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 use gameday_analysis::assessment::Schedule;
 use gameday_analysis::report::{self, Sampling};
 use gameday_analysis::run::Progress;
-use gameday_experiments::scorecard;
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
+use gameday_studies::scorecard;
 use scripting::Failure;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Verdict};
@@ -101,7 +101,7 @@ impl fmt::Display for Run {
 }
 
 /// Whether the scenario asks for an estimate, has an `sla`, or all its faults are too rare for its duration.
-pub fn needs_estimate(scenario: &gameday_spec::schema::Scenario) -> bool {
+pub fn needs_estimate(scenario: &gameday_loader::schema::Scenario) -> bool {
     let shortest = scenario.faults.iter().map(|fault| fault.when.interval()).min().flatten();
     let has_sla = scenario.services.values().any(|service| service.sla.is_some());
     scenario.estimate_over.is_some() || has_sla || shortest.is_some_and(|interval| interval > scenario.duration)

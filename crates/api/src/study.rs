@@ -3,7 +3,7 @@
 mod ranking;
 mod verdict;
 
-use gameday_experiments::study::{Plan, Store, variants};
+use gameday_studies::study::{Plan, Store, variants};
 use reports::answer::Answer;
 use reports::ranking::Ranking;
 use sim_core::results::{Series, Verdict};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 
-use gameday_experiments::study::{Finished, Replications, Request, Share, Work, analyse};
+use gameday_studies::study::{Finished, Replications, Request, Share, Work, analyse};
 use scripting::Failure;
 use sim_core::study::StudyResults;
 

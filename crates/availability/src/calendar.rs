@@ -9,8 +9,8 @@ mod table;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
 use sim_core::SimDuration;
 
 pub(crate) use self::arrivals::Entry;

@@ -1,8 +1,8 @@
 //! A recurring fault or surge as a random process: how often it hits each possible victim, and how long its repair
 //! takes.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{InjectionSpec, Scenario};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{InjectionSpec, Scenario};
 use models::chaos::{Aim, BusinessHours, Candidate, FaultId, Hits, Impact, Named, Schedule, VictimKind};
 use sim_core::{Draw, Rng, Seed, SimDuration};
 

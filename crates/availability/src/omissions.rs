@@ -1,6 +1,6 @@
 //! Lists what an estimate leaves out of a scenario.
 
-use gameday_spec::schema::{Scenario, Target};
+use gameday_loader::schema::{Scenario, Target};
 use models::chaos::{Hits, Schedule, Trigger};
 use models::traffic::Arrivals;
 use sim_core::SimDuration;

@@ -1,7 +1,7 @@
 //! Finds the settings that admit more calls for a while than they allow in the long run.
 
-use gameday_spec::layout::each_call;
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::each_call;
+use gameday_loader::schema::Scenario;
 use models::policy::limit::Limiter;
 use models::policy::{Budget, CallPolicy};
 use sim_core::{Rate, SimDuration};

@@ -5,7 +5,7 @@ mod scenario;
 
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::schema::{NameOrNumber, Scenario, Target};
+use gameday_loader::schema::{NameOrNumber, Scenario, Target};
 use models::chaos::{Aim, Candidate, FaultId, ForcedDraw, MemberChoice, VictimKind};
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;

@@ -1,8 +1,8 @@
 //! Measures how long a system takes to settle: until its caches are full, its autoscalers have found their size, and
 //! the windows of its alerts have a history.
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
 use models::chaos::Trigger;
 use sim_core::{Seed, SimDuration};
 

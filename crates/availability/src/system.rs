@@ -1,8 +1,8 @@
 //! Prepares a scenario for an estimate: its failure processes, its load, and the times that it needs to settle.
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Fault, Scenario, Workload};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Fault, Scenario, Workload};
 use models::chaos::operator::OperatorAction;
 use models::chaos::{FaultId, Prerequisite, Random, Schedule, Times, Trigger};
 use models::component::CachedEntries;

@@ -4,8 +4,8 @@
 //! decides such draws in advance. A third of the episodes draw as usual, a third prefer the bad outcome of one draw,
 //! and a third prefer those of all. A likelihood ratio of at most 3 corrects for that.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{InjectionSpec, Scenario};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{InjectionSpec, Scenario};
 use models::chaos::{FaultId, ForcedDraw, Schedule, Trigger};
 use sim_core::{Distribution, Draw, Recordings, Rng, Seed, SimDuration};
 

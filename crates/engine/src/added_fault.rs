@@ -2,9 +2,9 @@
 //!
 //! Whatever reads the faults of a scenario before they are injected must be updated here, or be a reason to refuse.
 
-use gameday_spec::Loaded;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::Loaded;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use models::chaos::{FaultId, Schedule};
 use models::requests::attribution::Kind;
 use sim_core::{Seed, Time};

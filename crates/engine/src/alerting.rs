@@ -8,7 +8,7 @@
 //! The control run happens only if an alert fired, and ends soon after the last alert fired. If an operator action
 //! waits for an alert, the control run must come first, and covers the whole duration.
 
-use gameday_spec::schema::{Monitoring, Scenario, Workload};
+use gameday_loader::schema::{Monitoring, Scenario, Workload};
 use models::chaos::{Schedule, Times, Trigger};
 use models::traffic::Profile;
 use monitoring::rules::{Alert, COINCIDENCE, Firings, Status};

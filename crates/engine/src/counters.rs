@@ -2,7 +2,7 @@
 //!
 //! Like Prometheus counters, they start at time zero and include the warm-up. Consumers compute rates from them.
 
-use gameday_spec::schema::{BOUNDS_MILLIS, Scenario};
+use gameday_loader::schema::{BOUNDS_MILLIS, Scenario};
 use models::outcome::Outcome;
 use models::world::{Fact, World};
 use sim_core::results::Counters;

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
 use models::world::World;
 use sim_core::sim::{Observer, Sim};
 use sim_core::{Seed, Time};

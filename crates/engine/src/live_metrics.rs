@@ -8,8 +8,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::{Caller, Layout, Site};
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::{Caller, Layout, Site};
+use gameday_loader::schema::Scenario;
 use models::requests::attribution::{DegradationCause, Kind, Part};
 use models::requests::plan::SiteId;
 use models::requests::workload::WorkloadId;

@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use models::requests::call::CallId;
 use models::world::{Fact, World};
 use sim_core::Time;

@@ -11,8 +11,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{LIMIT_DEFAULT, Monitoring, Propagation};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{LIMIT_DEFAULT, Monitoring, Propagation};
 use models::outcome::Outcome;
 use models::requests::call::CallId;
 use models::service::{ReplicaId, ServiceId};

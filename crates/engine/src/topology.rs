@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Step, walk};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Step, walk};
 use models::component::ComponentId;
 use models::service::ServiceId;
 

@@ -43,7 +43,6 @@ mod kubernetes;
 pub mod layout;
 mod listen_address_mismatches;
 mod nginx;
-pub use gameday_syntax::paths;
 mod port_protocols;
 mod prometheus_rules;
 mod proxy;

@@ -2,8 +2,9 @@
 
 use std::io;
 
+use gameday_files::paths::Syntax;
+
 use crate::File;
-use crate::paths::Syntax;
 
 /// A file of more than this many bytes is assumed to be data or generated, and is not searched for settings and
 /// addresses.

@@ -9,11 +9,10 @@ use gameday_analysis::assessment::Schedule;
 use gameday_analysis::{Template, built_in};
 use gameday_api::Run;
 use gameday_api::study::StudyVerdict;
-use gameday_experiments::play;
-use gameday_experiments::study::{
+use gameday_loader::text::Diagnostics;
+use gameday_studies::study::{
     CellName, Claim, Contrast, Finished, Record, Request, Share, Store, StudyAssessment, Work, analyse,
 };
-use gameday_spec::text::Diagnostics;
 use serde_json::{Value, json};
 
 use crate::progress::PostedProgress;
@@ -39,7 +38,9 @@ pub(crate) fn checks(template: &Template, file: &str) -> Result<Value, Diagnosti
 
 /// Whether a scenario fixes the outage of its exercise.
 pub(crate) fn judge(template: &Template) -> Result<Value, Diagnostics> {
-    Ok(json!({ "verdict": play::judge(template.load(&[])?, template.source().name(), &PostedProgress::new(0))? }))
+    Ok(
+        json!({ "verdict": gameday_play::judge(template.load(&[])?, template.source().name(), &PostedProgress::new(0))? }),
+    )
 }
 
 /// The verdict and the report of `gameday sweep`, for the built-in study `name`.

@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gameday_analysis::{Template, built_in, folder_of};
-use gameday_experiments::play::Session;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::{Diagnostics, Source};
-use gameday_spec::{DataFiles, OpenedFiles};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::{Diagnostics, Source};
+use gameday_loader::{DataFiles, OpenedFiles};
+use gameday_play::Session;
 use scripting::Failure;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@
 //! - [`text`] reads RON, applies `--set` overrides and renders diagnostics.
 //!
 //! This is a crate of its own because the derived deserialisers and serialisers are slow to optimise, and run once.
-//! They are generic, so the functions below compile them here. Other crates reach this one through `gameday-spec`.
+//! They are generic, so the functions below compile them here. Other crates reach this one through `gameday-loader`.
 
 pub mod bundles;
 pub mod named_targets;

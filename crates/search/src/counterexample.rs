@@ -12,9 +12,9 @@ use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, channel};
 
 use gameday_analysis::derived_metrics;
-use gameday_spec::Loaded;
-use gameday_spec::layout::{Caller, each_call};
-use gameday_spec::schema::{Expect, LIMIT_DEFAULT, Scenario};
+use gameday_loader::Loaded;
+use gameday_loader::layout::{Caller, each_call};
+use gameday_loader::schema::{Expect, LIMIT_DEFAULT, Scenario};
 use models::component::{ComponentId, Effect, SideEffect};
 use models::policy::CallPolicy;
 use models::requests::call::CallId;

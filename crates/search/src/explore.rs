@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::assess_stored;
 use gameday_analysis::record;
-use gameday_experiments::study::{ClaimResult, Progress, Store, gather};
+use gameday_studies::study::{ClaimResult, Progress, Store, gather};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::order::Order;

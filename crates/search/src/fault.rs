@@ -190,8 +190,8 @@ impl ScheduledFault {
 
 #[cfg(test)]
 mod tests {
-    use gameday_spec::schema::Scenario;
-    use gameday_spec::text::Source;
+    use gameday_loader::schema::Scenario;
+    use gameday_loader::text::Source;
 
     use super::*;
 

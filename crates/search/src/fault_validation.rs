@@ -1,9 +1,9 @@
 //! Finds which faults are valid in a scenario, without validating the whole scenario once per fault.
 
-use gameday_spec::Loaded;
-use gameday_spec::schema::Fault;
-use gameday_spec::text::Source;
-use gameday_spec::validate::valid_faults;
+use gameday_loader::Loaded;
+use gameday_loader::schema::Fault;
+use gameday_loader::text::Source;
+use gameday_loader::validate::valid_faults;
 
 use crate::fault::{Extent, Kind, ScheduledFault};
 
@@ -54,7 +54,7 @@ impl<'a> Validator<'a> {
 
 #[cfg(test)]
 mod tests {
-    use gameday_spec::schema::Scenario;
+    use gameday_loader::schema::Scenario;
 
     use super::*;
     use crate::fault::{Effect, KINDS};
@@ -69,7 +69,7 @@ mod tests {
             let is_valid = |fault: &ScheduledFault| {
                 let faults = vec![Fault::from_source(&Source::new("", fault.written())).unwrap()];
                 let problems =
-                    gameday_spec::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
+                    gameday_loader::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
                 problems.iter().all(|problem| !problem.path.starts_with("faults"))
             };
             for (kind, _, effect) in KINDS.into_iter().filter(|(kind, ..)| *kind != Kind::Load) {

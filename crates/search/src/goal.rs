@@ -4,8 +4,8 @@
 //! with different units, each has an allowance, like the error budget of an SLO: 99.8% uses twice the allowance of
 //! "above 99.9%".
 
-use gameday_spec::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
-use gameday_spec::text::closest;
+use gameday_loader::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
+use gameday_loader::text::closest;
 use models::component::SideEffect;
 use models::metric_spec::{self, Reading};
 use sim_core::harm::Harm;
@@ -445,7 +445,7 @@ mod tests {
             }) },
             workloads: { "users": (to: "db/pay", rate: "1/s", keys: Uniform(keys: 10)) },
         )"#;
-        let scenario = Scenario::from_source(&gameday_spec::text::Source::new("", text)).unwrap();
+        let scenario = Scenario::from_source(&gameday_loader::text::Source::new("", text)).unwrap();
         let recovers = RECOVERS.map(|spelling| format!("{spelling} 10s"));
         for [new, old] in NAMED.map(|(_, spellings, _)| spellings.map(str::to_owned)).into_iter().chain([recovers]) {
             let goals = Goal::parse(&old, &scenario).unwrap();

@@ -3,7 +3,7 @@
 //! Harm is defined by [`sim_core::harm`] and detected by the run. This module only compares incidents with a deadline.
 
 use gameday_analysis::assessment::IncidentRecord;
-use gameday_spec::schema::{Bound, During, Expect};
+use gameday_loader::schema::{Bound, During, Expect};
 use sim_core::SimDuration;
 use sim_core::harm::Harm;
 

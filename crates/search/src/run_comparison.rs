@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::schema::{LIMIT_DEFAULT, Scenario};
+use gameday_loader::schema::{LIMIT_DEFAULT, Scenario};
 use models::outcome::Outcome;
 use models::world::{Fact, World};
 use sim_core::rng::mix;

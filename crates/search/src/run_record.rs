@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use gameday_analysis::assessment::{CheckId, assess};
 use gameday_analysis::record::{self, RunRecord};
-use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Record, once};
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
+use gameday_studies::study::{CellName, ClaimResult, Fingerprint, Record, once};
 use sim_core::Time;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::Verdict;

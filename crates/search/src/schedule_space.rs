@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::Loaded;
-use gameday_spec::schema::{Scenario, Search};
+use gameday_loader::Loaded;
+use gameday_loader::schema::{Scenario, Search};
 use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, Time};

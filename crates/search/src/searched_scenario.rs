@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use gameday_analysis::Template;
-use gameday_experiments::study::Fingerprint;
-use gameday_spec::Loaded;
-use gameday_spec::schema::{During, Expect, Scenario, Service};
-use gameday_spec::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
+use gameday_loader::Loaded;
+use gameday_loader::schema::{During, Expect, Scenario, Service};
+use gameday_loader::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
+use gameday_studies::study::Fingerprint;
 use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};

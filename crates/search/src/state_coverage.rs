@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::{Kind, Reading};
 use models::world::{Event, Fact, Gauge, World};

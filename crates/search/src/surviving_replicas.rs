@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::schema::{Scenario, Step, walk};
+use gameday_loader::schema::{Scenario, Step, walk};
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 

@@ -6,7 +6,7 @@
 //! The built-in [`outages`] are in this crate because an outage's
 //! name can be given in place of a file path. [`paths`] handles file paths for all crates.
 //!
-//! This crate is internal to gameday. Programs use it through `gameday_spec::text`.
+//! This crate is internal to gameday. Programs use it through `gameday_loader::text`.
 
 pub mod codes;
 pub mod composition;
@@ -17,7 +17,6 @@ pub mod guess;
 pub mod outages;
 pub mod outline;
 pub mod path;
-pub mod paths;
 pub mod scan;
 pub mod set;
 pub mod source;

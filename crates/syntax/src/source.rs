@@ -161,8 +161,8 @@ impl Source {
         if bytes.len() as u64 > SIZE_MAX {
             return Err(too_large(path, "larger"));
         }
-        if sim_core::text::is_utf16(&bytes) {
-            bytes = sim_core::text::decode(bytes).map_err(|error| unreadable(path, &error, &[]))?.into_bytes();
+        if gameday_files::text::is_utf16(&bytes) {
+            bytes = gameday_files::text::decode(bytes).map_err(|error| unreadable(path, &error, &[]))?.into_bytes();
         }
         let text = String::from_utf8(bytes).map_err(|error| not_utf8(path, error.as_bytes(), error.utf8_error()))?;
         let text = text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text);

@@ -11,7 +11,6 @@ pub mod logs;
 pub mod metrics;
 mod request_statistics;
 pub mod route;
-pub mod time;
 pub mod traces;
 mod window;
 

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 
 /// 1,000 replicas at 70% utilisation, with a power-of-two-choices balancer and a timeout that rarely fires.
 const FLEET: &str = r#"Scenario(

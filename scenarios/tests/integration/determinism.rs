@@ -6,8 +6,8 @@
 
 use gameday_engine::assemble::assemble;
 use gameday_engine::measure::Measure;
-use gameday_spec::Loaded;
-use gameday_spec::layout::Layout;
+use gameday_loader::Loaded;
+use gameday_loader::layout::Layout;
 use models::world::World;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::Loaded;
-use gameday_spec::schema::ControlPlane;
+use gameday_loader::Loaded;
+use gameday_loader::schema::ControlPlane;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 

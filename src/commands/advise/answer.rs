@@ -1,6 +1,6 @@
 //! What `gameday advise` adds to the report of its study.
 
-use gameday_experiments::study::{Recommendation, Standing};
+use gameday_studies::study::{Recommendation, Standing};
 use reports::answer::{Answer, REPLICATIONS, worst_incident_facts};
 use sim_core::results::Verdict;
 

@@ -1,6 +1,6 @@
 //! The result of `gameday advise --format json`.
 
-use gameday_experiments::study::{CheckResult, Mitigation, Outcome, Reason, Recommendation, Rejection, Standing};
+use gameday_studies::study::{CheckResult, Mitigation, Outcome, Reason, Recommendation, Rejection, Standing};
 use serde_json::{Map, Value, json};
 
 use super::text::explain;

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::Template;
 use gameday_availability::Indicator;
-use gameday_experiments::study::{EstimatedDesign, Ladder, next_nine};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
+use gameday_studies::study::{EstimatedDesign, Ladder, next_nine};
 use reports::availability::{Cost, Design, NextNine, Origin};
 use serde_json::json;
 use sim_core::SimDuration;

@@ -1,6 +1,6 @@
 //! The text output of `gameday advise`: a warning if the fix is incomplete, the ranking, and the evidence.
 
-use gameday_experiments::study::{
+use gameday_studies::study::{
     CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
 use reports::terminal::wrapped;

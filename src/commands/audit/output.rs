@@ -1,7 +1,7 @@
 //! Describes an audit in sentences.
 
+use gameday_review::audit::{Exposure, TestedRemedy, WeakPoint};
 use import::layout::targets::Target;
-use planning::review::audit::{Exposure, TestedRemedy, WeakPoint};
 use reports::review::{Entry, Outcome as Case, Report, Section};
 use sim_core::results::Verdict;
 

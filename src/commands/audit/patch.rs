@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
+use gameday_review::audit::{TestedRemedy, WeakPoint};
 use import::layout::targets::{Patch, file_diff, redacted_file_diff};
-use planning::review::audit::{TestedRemedy, WeakPoint};
 use sim_core::order::Order;
 
 use super::subjects::{Kind, Selection};

@@ -4,12 +4,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_loader::text::{Diagnostics, Source};
+use gameday_review::audit::listed;
 use gameday_syntax::tree::one_line;
 use import::File;
 use import::layout::targets::{LoadError, Target};
 use import::layout::{Input, read_to_end};
-use planning::review::audit::listed;
 
 use crate::args::AuditArgs;
 use crate::commands::review::locations::Locations;
@@ -137,6 +137,6 @@ fn default_names(targets: &[Target], is_listed: bool) -> Vec<String> {
 
 fn standard_input() -> anyhow::Result<Input> {
     let mut bytes = Vec::new();
-    let text = read_to_end(&mut io::stdin().lock(), &mut bytes).and_then(|()| sim_core::text::decode(bytes));
+    let text = read_to_end(&mut io::stdin().lock(), &mut bytes).and_then(|()| gameday_files::text::decode(bytes));
     Ok(Input::Text(File { name: "standard input".to_owned(), text: text.context("cannot read standard input")? }))
 }

@@ -1,6 +1,6 @@
 //! Shortens an audit for a terminal: one entry for each kind of finding, and one line for the gaps.
 
-use planning::review::audit::listed;
+use gameday_review::audit::listed;
 use reports::review::Entry;
 
 use super::output::Finding;

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::OnceLock;
 
 use gameday_availability::{Effort, Session};
-use gameday_experiments::study::{CellName, Fingerprint, Progress, Record, Store};
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
+use gameday_studies::study::{CellName, Fingerprint, Progress, Record, Store};
 use sim_core::rng::hash_name;
 
 use crate::study::Cells;

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use gameday_analysis::assessment::Assessment;
 use gameday_analysis::availability::{Estimation, cause_name, name_of};
 use gameday_availability::{Estimate, Indicator, Replay, Stratum, Unavailability};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use reports::availability::{Availability, Cause, Cost, FaultRate, Loss, Origin, Slo, Subject, YEAR_S};
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;

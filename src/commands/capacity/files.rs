@@ -1,7 +1,7 @@
 //! Writes the results folder of `capacity`: its data, chart and report.
 
-use gameday_spec::schema::{Expect, Scenario};
-use planning::{Capacity, Question};
+use gameday_capacity::{Capacity, Question};
+use gameday_loader::schema::{Expect, Scenario};
 use reports::capacity::{Curve, LoadPoint};
 use serde_json::json;
 
@@ -47,8 +47,9 @@ pub(super) fn write(
 
 fn curve(scenario: &Scenario, capacity: &Capacity, workload: Option<&str>) -> Curve {
     let mut curve = Curve::default();
-    let point =
-        |point: &planning::CurvePoint| LoadPoint::new(point.rate, point.good_share, (point.p50_ms, point.p99_ms));
+    let point = |point: &gameday_capacity::CurvePoint| {
+        LoadPoint::new(point.rate, point.good_share, (point.p50_ms, point.p99_ms))
+    };
     curve.points = capacity.curve.iter().map(point).collect();
     (curve.today, curve.limit) = (capacity.rate, capacity.max_rate);
     curve.recovery_limit = capacity.recovery.as_ref().map(|recovery| recovery.max_rate);

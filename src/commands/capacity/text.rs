@@ -1,9 +1,10 @@
 //! Describes the result of `gameday capacity` in sentences, for the terminal and the report.
 
-use planning::{
-    Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status,
-    UtilisationBound, WidestUnknown,
+use gameday_capacity::{
+    Bottleneck, Capacity, Cost, GuessEffect, Guesses, Recommended, Recovery, Sizing, Status, UtilisationBound,
+    WidestUnknown,
 };
+use gameday_studies::trials::results::CheckValue;
 use reports::answer::Answer;
 use reports::terminal::{against_target, paragraph, quantity};
 use sim_core::SimDuration;

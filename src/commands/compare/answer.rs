@@ -1,6 +1,6 @@
 //! The first screen of the report of `gameday compare`.
 
-use gameday_experiments::study::gate::Change;
+use gameday_studies::study::gate::Change;
 use reports::answer::Answer;
 use reports::ranking::Ranking;
 use sim_core::results::Verdict;

@@ -1,9 +1,9 @@
 //! The CI gate of `gameday compare`: reports changes in check results and in harm (such as lost writes) as text, as
 //! JSON and as an exit code. See docs/reference/ci.md.
 
-use gameday_experiments::study::Configurations;
-use gameday_experiments::study::gate::{self, Change, CheckChange, HarmChange, Observed};
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
+use gameday_studies::study::Configurations;
+use gameday_studies::study::gate::{self, Change, CheckChange, HarmChange, Observed};
 use reports::terminal::paragraph;
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
@@ -261,7 +261,7 @@ fn label(change: Change) -> &'static str {
 /// Formats a check's display name, such as "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during
 /// faults)".
 fn name(check: &Check) -> String {
-    let whole = gameday_spec::schema::During::Whole.to_string();
+    let whole = gameday_loader::schema::During::Whole.to_string();
     let during = if check.during == whole { String::new() } else { format!(", {}", check.during) };
     match (check.slo(), check.guarantees_of()) {
         (Some((workload, within)), _) => format!("{workload} SLO ({}{within}{during})", check.demand),

@@ -4,11 +4,11 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::assessment::UNSCORED;
 use gameday_analysis::run;
-use gameday_experiments::scorecard;
-use gameday_experiments::study::gate::Observed;
-use gameday_experiments::study::{Configurations, Progress};
-use gameday_spec::Loaded;
-use gameday_spec::schema::Scenario;
+use gameday_loader::Loaded;
+use gameday_loader::schema::Scenario;
+use gameday_studies::scorecard;
+use gameday_studies::study::gate::Observed;
+use gameday_studies::study::{Configurations, Progress};
 use sim_core::Ratio;
 use sim_core::metric::RESILIENCE_SCORE;
 use sim_core::results::Score;

@@ -8,12 +8,12 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use anyhow::bail;
-use gameday_experiments::study::gate::{self, Observed};
-use gameday_experiments::study::{
+use gameday_loader::text::Diagnostics;
+use gameday_studies::study::gate::{self, Observed};
+use gameday_studies::study::{
     CellName, Claim, Configurations, Fingerprint, Plan, Record, Repeat, Replications, Request, Share, Store, Study,
     analyse_with_summaries,
 };
-use gameday_spec::text::Diagnostics;
 use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::metric_value::Metric;
 use sim_core::rng::hash_name;

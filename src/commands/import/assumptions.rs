@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::text::{Diagnostics, Source};
-use planning::Assumptions;
+use gameday_loader::text::{Diagnostics, Source};
+use gameday_review::Assumptions;
 
 use crate::console::Console;
 

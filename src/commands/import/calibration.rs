@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_calibration::{Options, Recordings, Verdict};
+use gameday_loader::text::Source;
 use import::summary::Summary;
-use measured::{Options, Recordings, Verdict};
 
 use super::{calibration_report, output};
 use crate::args::{DurationUnit, Format, ImportArgs};

@@ -1,7 +1,7 @@
 //! Formats the calibration report: the files read, measured versus simulated values, the limits that the telemetry does
 //! not reveal, and the verdict.
 
-use measured::{Agreement, Calibration, EndpointMetrics, Reconciled, Recordings, Row, Verdict};
+use gameday_calibration::{Agreement, Calibration, EndpointMetrics, Reconciled, Recordings, Row, Verdict};
 use reports::terminal::quantity;
 use serde_json::{Value, json};
 
@@ -12,15 +12,16 @@ const SHOWN: usize = 12;
 
 /// Formats the calibration report for the terminal.
 pub(super) fn text(recordings: &Recordings, calibration: &Calibration, is_verbose: bool) -> String {
-    let file = |(file, format): (&measured::ImportSummary, &&str)| {
+    let file = |(file, format): (&gameday_calibration::ImportSummary, &&str)| {
         let broken = match file.broken {
             0 => String::new(),
             count => format!("; skipped {count} malformed lines, starting at line {}", file.first_broken),
         };
         format!("{}: {} {}, {format}{broken}", file.file, file.count, file.what)
     };
-    let unknown =
-        |entry: &measured::Unknown| format!("{}: {}\n    To settle it, {}.", entry.about, entry.limit, entry.measure);
+    let unknown = |entry: &gameday_calibration::Unknown| {
+        format!("{}: {}\n    To settle it, {}.", entry.about, entry.limit, entry.measure)
+    };
     let part = if calibration.is_held_out { " IN THE LAST QUARTER" } else { "" };
     let [endpoints, entry_points] =
         ["ENDPOINTS", "ENTRY POINTS"].map(|rows| format!("{rows}{part}, SIMULATED (MEASURED)"));
@@ -108,12 +109,11 @@ pub(super) fn json(recordings: &Recordings, calibration: &Calibration) -> Value 
         };
         rows.iter().map(row).collect()
     };
-    let file = |(file, format): (&measured::ImportSummary, &&str)| {
-        let measured::ImportSummary { file, count, what, broken, .. } = file;
+    let file = |(file, format): (&gameday_calibration::ImportSummary, &&str)| {
+        let gameday_calibration::ImportSummary { file, count, what, broken, .. } = file;
         json!({ "file": file, "format": format, "records": count, "kind": what, "malformed": broken })
     };
-    let unknown =
-        |entry: &measured::Unknown| json!({ "about": entry.about, "limit": entry.limit, "measure": entry.measure });
+    let unknown = |entry: &gameday_calibration::Unknown| json!({ "about": entry.about, "limit": entry.limit, "measure": entry.measure });
     let total = |Reconciled { what, source, unit, recorded, simulated, agreement, .. }: &Reconciled| {
         let result = agreement.label();
         json!({ "what": what, "source": source, "unit": unit, "recorded": recorded, "simulated": simulated, "result": result })

@@ -4,10 +4,10 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use gameday_files::paths::{canonical, identity, relative};
 use import::Draft;
 use import::layout::targets::Target;
 use import::layout::{Imported, Input, Request};
-use import::paths::{canonical, identity, relative};
 
 use crate::args::ImportArgs;
 use crate::project::Project;

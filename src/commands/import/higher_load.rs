@@ -4,8 +4,8 @@ use std::fs::File;
 use std::ops::Range;
 
 use anyhow::Context;
-use gameday_spec::text::Source;
-use measured::Recordings;
+use gameday_calibration::Recordings;
+use gameday_loader::text::Source;
 use sim_core::order::Order;
 
 use super::calibration;

@@ -1,7 +1,7 @@
 //! Adds to an imported scenario the machine that its services share, and the roles that calibration needs.
 
-use gameday_spec::text::Source;
-use gameday_spec::unknown_values::{HOST, set_host};
+use gameday_loader::text::Source;
+use gameday_loader::unknown_values::{HOST, set_host};
 use gameday_syntax::tree::Item;
 use import::System;
 

@@ -6,11 +6,11 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use gameday_calibration::Recordings;
+use gameday_files::paths::canonical;
+use gameday_files::text::decode;
 use import::File;
 use import::layout::{Input, is_configuration, read_to_end};
-use import::paths::canonical;
-use measured::Recordings;
-use sim_core::text::decode;
 use telemetry::load_tests::{LoadTest, run_name};
 
 use crate::console::Console;

@@ -17,10 +17,10 @@ use std::path::Path;
 use std::{fs, panic, thread};
 
 use anyhow::{Context, bail, ensure};
-use gameday_spec::text::{Diagnostics, SIZE_MAX, Source};
+use gameday_calibration::Recordings;
+use gameday_loader::text::{Diagnostics, SIZE_MAX, Source};
 use import::layout::Input;
 use import::summary::Summary;
-use measured::Recordings;
 
 pub(crate) use self::configuration::BOUNDARY_VARIABLE;
 pub(crate) use self::inputs::SNIFFED_BYTES;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 
 use crate::args::ImportArgs;
 use crate::console::Console;

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use anyhow::{bail, ensure};
+use gameday_calibration::Recordings;
 use jiff::Timestamp;
-use measured::Recordings;
 
 use crate::args::{ImportArgs, Moment};
 use crate::console::Console;

@@ -1,6 +1,6 @@
 //! The output of `gameday list` without a name: where to start, then the scenarios and building blocks by topic.
 
-use gameday_spec::catalog;
+use gameday_loader::catalog;
 
 use super::{columns, wrapped};
 

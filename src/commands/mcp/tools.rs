@@ -5,8 +5,8 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use clap::{Arg, ArgAction, Command, CommandFactory};
+use gameday_files::paths::canonical;
 use gameday_syntax::source::has_ron_extension;
-use import::paths::canonical;
 use rmcp::model::{JsonObject, Tool};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 // The controls that inject a fault into what is selected on the map.
 //
-// The session says which faults are possible, in crates/experiments/src/play/fault_offers.rs.
+// The session says which faults are possible, in crates/play/src/fault_offers.rs.
 
 /**
  * @typedef {object} FaultOffer

@@ -1,6 +1,6 @@
 // Lists the incidents of the session, and says which parts of the map they involve.
 //
-// The data comes from `Session::incidents` in crates/experiments/src/play/incidents.rs.
+// The data comes from `Session::incidents` in crates/play/src/incidents.rs.
 
 /**
  * @typedef {{ name: string, path: string | null }} Named A part of the system; without a path, it is not on the map.

@@ -1,6 +1,6 @@
 //! The control room: keeps the time, sends commands to the session one after the other, and shows what it answers.
 //!
-//! The session is in the program (crates/experiments/src/play). A transport carries the commands to it: see connect.js.
+//! The session is in the program (crates/play/src). A transport carries the commands to it: see connect.js.
 
 /// Milliseconds from one frame to the next while time runs; and the most that one frame makes up for.
 const FRAME = 100;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use gameday_files::paths::{canonical, real, shown};
+use gameday_review::{ChangedFile, FileStatus, Review};
 use import::layout::targets::is_deployment_change;
-use import::paths::{canonical, real, shown};
-use planning::review::{ChangedFile, FileStatus, Review};
 
 use super::changed_settings::changed_lines;
 use super::other_targets::OtherTargets;

@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
-use import::paths::{Syntax, canonical, real, relative, stays_inside};
-use planning::review::Review;
+use gameday_files::paths::{Syntax, canonical, real, relative, stays_inside};
+use gameday_review::Review;
 use tempfile::TempDir;
 
 use super::changed_files::{ChangedFiles, is_same};

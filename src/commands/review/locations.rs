@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use import::paths::{identity, parent, relative, repository_of};
+use gameday_files::paths::{identity, parent, relative, repository_of};
 use reports::review::Report;
 
 /// The files that stand for a chart or an overlay.

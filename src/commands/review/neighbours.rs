@@ -4,10 +4,10 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gameday_review::audit::listed;
 use import::changes::Comparison;
 use import::layout::Snapshot;
 use import::layout::targets::{LoadError, Target};
-use planning::review::audit::listed;
 
 use super::pairs::{Pair, newest};
 

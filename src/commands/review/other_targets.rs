@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use gameday_files::paths::real;
 use import::layout::targets::{Target, discover};
-use import::paths::real;
 
 use super::pairs::{Pair, Versions, newest};
 

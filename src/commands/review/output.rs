@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use gameday_review::{Class, DrillName, Effect, FileStatus, Finding, Resources, Review, ReviewedChange, Verdict};
 use import::changes::{Action, Change};
-use planning::review::{Class, DrillName, Effect, FileStatus, Finding, Resources, Review, ReviewedChange, Verdict};
 use reports::review::{Entry, Outcome, Report, Section};
 use reports::terminal::quantity;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use gameday_files::paths::canonical;
 use import::layout::Input;
 use import::layout::targets::Target;
-use import::paths::canonical;
 
 use super::git::Checkout;
 use super::versions::ensure_configuration;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
-use gameday_spec::text::Diagnostics;
+use gameday_loader::text::Diagnostics;
+use gameday_review::{Assumptions, Class, Proposal, Review, Side};
+use gameday_studies::trials::runner::{Error, Runner};
 use gameday_syntax::composition::is_composing;
 use import::changes::{Action, Change, Comparison};
 use import::layout::Snapshot;
 use import::layout::targets::{LoadError, Target};
-use planning::review::{Class, Proposal, Review, Side};
-use planning::{Assumptions, Error, Runner};
 
 use super::changed_files::ChangedFiles;
 use super::locations::Locations;

@@ -5,12 +5,12 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_calibration::Recordings;
+use gameday_loader::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_composing};
 use gameday_syntax::source::has_ron_extension;
 use gameday_syntax::tree::Item;
 use import::layout::is_configuration;
-use measured::Recordings;
 
 use crate::args::Overrides;
 use crate::commands::import::SNIFFED_BYTES;

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use gameday_analysis::run::Run;
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::{Plot, RunCharts};
 use serde_json::{Value, json};

@@ -3,9 +3,9 @@
 //! It prints a verdict and writes no results folder. See docs/guides/outages.md.
 
 use gameday_analysis::report::Report;
-use gameday_experiments::task::{Attempt, SEEDS, Score};
-use gameday_spec::Loaded;
-use gameday_spec::schema::Task;
+use gameday_loader::Loaded;
+use gameday_loader::schema::Task;
+use gameday_studies::task::{Attempt, SEEDS, Score};
 use serde_json::json;
 use sim_core::results::Verdict;
 

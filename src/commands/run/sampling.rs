@@ -7,8 +7,8 @@ use gameday_analysis::assessment::Schedule;
 use gameday_analysis::cell::{CellName, Fingerprint};
 use gameday_analysis::record::RunRecord;
 use gameday_analysis::report::{self, SampledReport, Sampling};
-use gameday_spec::Loaded;
-use gameday_spec::text::Diagnostics;
+use gameday_loader::Loaded;
+use gameday_loader::text::Diagnostics;
 use sim_core::sample::Sample;
 
 use crate::args::{Repetitions, RunArgs};

@@ -7,11 +7,11 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Context;
-use gameday_spec::DataFiles;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::Source;
-use import::paths::canonical;
+use gameday_files::paths::canonical;
+use gameday_loader::DataFiles;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::Source;
 
 use crate::console::Console;
 use crate::results_folder::{self, Folder};

@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use gameday_analysis::built_in;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::{Scenario, Workload};
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_files::paths::real;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::{Scenario, Workload};
+use gameday_loader::text::{Diagnostics, Source};
 use gameday_syntax::composition::{Combination, is_scenario};
 use gameday_syntax::tree::Item;
-use import::paths::real;
 use models::traffic::{Arrivals, Profile};
 use rayon::prelude::*;
 

@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use gameday_analysis::assessment::{Assessment, Schedule, assess_stored};
 use gameday_analysis::record::{self, RunRecord};
-use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, gather, once};
+use gameday_studies::study::{CellName, ClaimResult, Fingerprint, Progress, gather, once};
 use scripting::Failure;
 
 use super::discover::Test;

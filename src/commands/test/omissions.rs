@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use gameday_syntax::composition::Combination;
 use gameday_syntax::tree::Item;
 

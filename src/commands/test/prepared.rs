@@ -10,9 +10,9 @@ use std::{fs, io};
 
 use gameday_analysis::Template;
 use gameday_analysis::cell::{strip_checksum, with_checksum};
-use gameday_experiments::study::Fingerprint;
-use gameday_spec::Loaded;
-use gameday_spec::text::{Diagnostics, Source};
+use gameday_loader::Loaded;
+use gameday_loader::text::{Diagnostics, Source};
+use gameday_studies::study::Fingerprint;
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::rng::hash_name;
@@ -75,7 +75,7 @@ impl Prepared {
 }
 
 fn summary(loaded: &Loaded) -> Summary {
-    let caveats = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
+    let caveats = gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
     let warnings =
         caveats.filter(|own| own.path != "calibration").map(|own| format!("{} (at {})", own.message, own.path));
     let guesses = loaded.guesses.len();

@@ -116,7 +116,7 @@ pub(super) fn differences(test: &Test, now: Option<&Judged>, args: &TestArgs) ->
         Err(error) if error.kind() == ErrorKind::NotFound => {
             return Ok(Differences::of(test.needs_snapshot.then(|| format!("there is no snapshot at {place}"))));
         }
-        read => read.and_then(sim_core::text::decode).with_context(|| format!("cannot read {place}"))?,
+        read => read.and_then(gameday_files::text::decode).with_context(|| format!("cannot read {place}"))?,
     };
     if let Err(newer @ FormatError::Newer(_)) = reports::snapshot::check_format(&stored) {
         return Err(newer).context(place.to_string());

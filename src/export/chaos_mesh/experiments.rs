@@ -1,6 +1,6 @@
 //! Writes the experiments on pods, their resources and their responses.
 
-use gameday_spec::schema::{self, Service, Target, walk};
+use gameday_loader::schema::{self, Service, Target, walk};
 use import::chaos_mesh::{Action, Correspondence};
 use models::chaos::{Disruption, Hits};
 use serde_json::{Value, json};

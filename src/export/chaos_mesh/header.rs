@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gameday_analysis::metrics::{Replication, detect_incidents};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::DegradedPeriod;

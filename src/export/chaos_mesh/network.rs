@@ -4,8 +4,8 @@
 //! a Service, so it does not match. A delay or a loss between a caller and its callee is therefore applied to the
 //! responses. A partition also drops packets where they arrive, so it keeps its direction.
 
-use gameday_spec::layout::Caller;
-use gameday_spec::schema::Target;
+use gameday_loader::layout::Caller;
+use gameday_loader::schema::Target;
 use import::chaos_mesh::Action;
 use models::chaos::Disruption;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::schema::{PodSelector, Target, replicas_max};
+use gameday_loader::schema::{PodSelector, Target, replicas_max};
 use models::chaos::Hits;
 use models::cluster::ReplicaSetId;
 use serde_json::{Value, json};

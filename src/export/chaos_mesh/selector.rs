@@ -2,7 +2,7 @@
 //!
 //! Source: Chaos Mesh 2.8, `pkg/selector`. It selects by labels and fields alone, and does not look at a pod's owner.
 
-use gameday_spec::schema::{PodSelector, Scenario, Service};
+use gameday_loader::schema::{PodSelector, Scenario, Service};
 use models::schedule::{Labels, Operator, Requirement};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Puts experiments into one Kubernetes object: the experiment itself if it is alone, and otherwise a Workflow.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{LIMIT_DEFAULT, Scenario, SteadyState, split_reference};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{LIMIT_DEFAULT, Scenario, SteadyState, split_reference};
 use import::chaos_mesh::KINDS;
 use serde_json::{Value, json};
 use sim_core::{SimDuration, Time};

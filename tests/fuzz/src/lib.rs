@@ -3,8 +3,8 @@
 //!
 //! `tests/system/fuzzing.rs` includes this file, so every test run compiles the targets and runs them briefly.
 
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::{Outline, Source};
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::{Outline, Source};
 use gameday_syntax::tree::Item;
 use import::File;
 use monitoring::promql::{Query, Settings};
@@ -49,7 +49,7 @@ fn parse(source: &Source) {
 /// Fuzzes the formatter, composition, and the scanner with which an editor reads half-typed files.
 pub fn composition(data: &[u8]) {
     let text = text(data);
-    gameday_editor::inspect(&text, text.floor_char_boundary(text.len() / 2));
+    gameday_lsp::inspect(&text, text.floor_char_boundary(text.len() / 2));
     let source = Source::new("fuzz.ron", &text);
     let Ok(tree) = Item::parse(&source) else { return };
     let formatted = tree.file();

@@ -6,8 +6,8 @@ mod healthy_system;
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use harmful_changes_and_decoys::{DECOYS, Edit};
 use healthy_system::{Link, System, pick};
 use sim_core::results::DegradedPeriod;

@@ -144,21 +144,25 @@ fn check_all(count: usize) {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn every_page_of_3_services_fits_and_is_accessible() {
     check_all(3);
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn every_page_of_12_services_fits_and_is_accessible() {
     check_all(12);
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn every_page_of_200_services_fits_and_is_accessible() {
     check_all(200);
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_tables_of_a_study_keep_their_columns_on_a_laptop() {
     let Some(browser) = Browser::start() else { return };
     let (_scratch, address) = page(COMMANDS[2], 3);
@@ -172,6 +176,7 @@ fn the_tables_of_a_study_keep_their_columns_on_a_laptop() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_map_of_a_report_follows_the_timeline_and_shows_a_dead_pod() {
     let Some(browser) = Browser::start() else { return };
     let (_scratch, address) = page("run shop.ron", 13);

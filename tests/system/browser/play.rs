@@ -8,7 +8,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use gameday_experiments::play::Session;
+use gameday_play::Session;
 use serde_json::{Value, json};
 
 use super::CONTRAST;
@@ -97,11 +97,8 @@ fn drag(browser: &Browser, from: (&str, f64), to: (&str, f64)) {
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     let scratch = shop("digest");
     scratch.write("shop-played-1.ron", "mine");
     let server = PlayServer::start(&scratch);
@@ -152,6 +149,7 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_editor_adds_connects_and_removes_services_and_validates_the_scenario_text() {
     let scratch = shop("build");
     let server = PlayServer::start(&scratch);
@@ -293,11 +291,8 @@ fn an_edit_reads_no_file_that_the_scenario_did_not_name() {
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn the_page_reports_whether_an_outage_is_fixed() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     let scratch = shop("task");
     assert_eq!(scratch.code(&["new", "github-2018", "--out", "mine.ron"]), 0);
     let copy = fs::read_to_string(scratch.0.join("mine.ron")).unwrap();

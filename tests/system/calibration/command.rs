@@ -1,6 +1,6 @@
 //! Tests the arguments, output and exit codes of `gameday import` with telemetry.
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use serde_json::Value;
 
 use crate::support::fixtures::calibration::{SHOP, load, mean_rate, near};

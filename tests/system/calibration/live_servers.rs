@@ -106,11 +106,8 @@ fn jaeger(address: &str) -> Running {
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn an_import_from_servers_equals_that_of_the_files_and_can_be_repeated_offline() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     for program in ["prometheus", "promtool", "jaeger-all-in-one", "openssl"] {
         if Command::new(program).arg("--help").output().is_err() {
             return crate::support::skip(&format!("{program} is not installed"));

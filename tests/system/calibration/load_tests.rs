@@ -77,11 +77,8 @@ fn access_log(rate: f64, cores: usize, start: u64) -> String {
 }
 
 #[test]
+#[ignore = "long suite: recordings"]
 fn a_higher_load_narrows_the_cores_of_the_host() {
-    if crate::support::skip_long("recordings") {
-        return;
-    }
-
     let compose = "services: {web: {image: shop, command: gunicorn -w 8 app, ports: ['80:8000']}}";
     let scratch = Scratch::new("narrowing", "compose.yaml", compose);
     scratch.write("calm.log", &access_log(3.0, 1, 0));

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use gameday_test_support::WrittenTables;
 use serde_json::Value;
 
@@ -140,11 +140,8 @@ fn baseline_recordings_predict_the_measured_incidents() {
 }
 
 #[test]
+#[ignore = "long suite: recordings"]
 fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
-    if crate::support::skip_long("recordings") {
-        return;
-    }
-
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
     // Check only errors and backlog, not latency, because the measured capacity is the load that saturates the system.
     let checks = r#"expect=[(metric: "error_rate", below: "5%"), (metric: "harm.backlog", below: 1)]"#;
@@ -173,11 +170,8 @@ fn the_predicted_capacity_is_within_ten_percent_of_the_measured_capacity() {
 const WARM_UP_S: u64 = 40;
 
 #[test]
+#[ignore = "long suite: recordings"]
 fn no_measured_bad_day_of_a_third_party_system_passes() {
-    if crate::support::skip_long("recordings") {
-        return;
-    }
-
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
     let mut bad_days = 0;
     for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {

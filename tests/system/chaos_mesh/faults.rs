@@ -67,7 +67,7 @@ fn each_fault_becomes_its_counterpart() {
 
 #[test]
 fn the_table_has_every_kind_of_fault() {
-    let kinds = gameday_spec::catalog::definitions::all();
+    let kinds = gameday_loader::catalog::definitions::all();
     let kinds = &kinds.iter().find(|definition| definition.name == "Disruption").unwrap().variants;
     let known = CORRESPONDENCES.iter().map(|row| row.fault).chain(WITHOUT_COUNTERPART.iter().map(|(fault, _)| *fault));
 
@@ -154,7 +154,7 @@ fn an_export_is_imported_with_the_same_faults() {
             .scenario
             .faults
             .into_iter()
-            .map(|fault| gameday_spec::schema::Fault { name: None, ..fault })
+            .map(|fault| gameday_loader::schema::Fault { name: None, ..fault })
             .collect::<Vec<_>>()
     };
     assert_eq!(faults_of("again.ron", &[]), faults_of("shop.ron", &[format!("faults={faults}")]));

@@ -25,7 +25,7 @@ fn a_registered_custom_balancer_works_like_a_built_in_one() {
         let error = with(invalid).run().unwrap_err().to_string();
         assert!(error.contains(help), "{error}");
     }
-    let listed = &gameday_spec::catalog::find("Registered").unwrap()[0];
+    let listed = &gameday_loader::catalog::find("Registered").unwrap()[0];
     assert!(
         listed.about.ends_with("From test 1.0.") && listed.example.starts_with("balancer: Registered("),
         "{listed:?}"

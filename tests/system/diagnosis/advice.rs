@@ -75,11 +75,8 @@ fn advise_ranks_the_known_fix_first_and_that_fix_removes_the_harm() {
 /// Each system has one limit that is too low, and ten idle services whose candidate changes would use up the run budget
 /// if tried first.
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_finds_the_limit_that_is_too_low_within_a_few_runs() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let idle: String = (0..10).map(|at| format!(r#""idle{at}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let errors = r#"(what: Errors("100%"), target: (service: "api"), when: At("20s"), lasts: "2s")"#;
     let hpa = r#"discipline: Sharing(cores: 1), pod: (cpu: "1"), autoscaler: Hpa(min: 1, max: 1, cpu: "50%")"#;
@@ -141,10 +138,8 @@ fn a_retry_is_recommended_only_with_idempotency_keys() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_recommended_rollout_stops_a_bad_version_and_promotes_a_healthy_one() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
     let advice = Subject::incident("slow-release").json(45, &[]);
     assert_eq!(reasons(&advice, "SetWeight(1)")[0], "stalls_release");
     let fix = overrides(&advice["cures"][0]);
@@ -173,10 +168,8 @@ fn a_rollout_that_blocks_healthy_versions_is_rejected() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_raises_the_maximum_of_an_autoscaler_that_is_at_its_limit() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
     let advice = Subject::incident("hpa-at-max").json(30, &[]);
     assert!(overrides(&advice["cures"][0]).iter().any(|set| set.starts_with("services.web.autoscaler.max=")));
 }

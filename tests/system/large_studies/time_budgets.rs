@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use gameday_experiments::study::{Progress, Recommendation, Request, Share, Work};
+use gameday_studies::study::{Progress, Recommendation, Request, Share, Work};
 use serde_json::Value;
 
 use crate::support::scratch::Scratch;
@@ -101,11 +101,8 @@ fn interrupt(child: Child) -> (String, String) {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "long suite: commands"]
 fn ctrl_c_keeps_the_completed_runs() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = system("interrupted");
     for command in [
         "advise system.ron --runs 100000",

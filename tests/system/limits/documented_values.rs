@@ -82,7 +82,7 @@ fn every_documented_limit_matches_its_constant_in_the_source() {
 
 #[test]
 fn every_count_limit_in_scenario_validation_is_documented() {
-    let code = source(Path::new("crates/spec/src/validate"));
+    let code = source(Path::new("crates/loader/src/validate"));
     let calls = code.split(".at_most(").skip(1).filter_map(|rest| rest.split(';').next());
     let words = calls.flat_map(|call| call.split(|c: char| !c.is_alphanumeric() && c != '_'));
     let names: Vec<&str> = words.filter(|word| word.ends_with("_MAX")).collect();

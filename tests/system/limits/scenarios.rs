@@ -20,11 +20,8 @@ fn with(after: &str, more: &str) -> String {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_scenario_beyond_a_limit_is_refused() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let top = |more: &str| with("Scenario(", &format!("{more},"));
     let cache = |settings: &str| with("Cache(", settings);
     let component = |settings: &str| with("components: {", &format!("\"d\": {settings},"));

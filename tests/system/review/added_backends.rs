@@ -10,11 +10,8 @@ const SITE: &str =
     "upstream app {\n  server app1:8080;\n}\nserver { listen 80; location / { proxy_pass http://app; } }\n";
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_second_backend_is_not_a_regression() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = Scratch::repository(&[("compose.yaml", COMPOSE), ("site.conf", SITE)]);
     scratch.write("compose.yaml", &format!("{COMPOSE}  app2: {{image: shop/app, restart: always, expose: [8080]}}\n"));
     scratch.replace("site.conf", "app1:8080;", "app1:8080;\n  server app2:8080;");
@@ -22,11 +19,8 @@ fn a_second_backend_is_not_a_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_weaker_backend_or_a_second_call_is_a_regression() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scenario = |steps: &str, replicas: u32| {
         format!(
             r#"Scenario(name: "Shop", duration: "4min", services: {{

@@ -53,11 +53,8 @@ fn a_service_selector_must_match_the_pods_that_already_run() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn removing_the_replicas_beside_an_autoscaler_scales_to_one_pod() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let without = edited(SHOP, "  replicas: 2\n", "");
     assert_found(SHOP, &without, "scales it from 2 pods to 1");
     assert_eq!(mistakes(&edited(SHOP, "  replicas: 2\n", "  replicas: 1\n"), &without), [""; 0]);

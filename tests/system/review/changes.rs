@@ -45,10 +45,9 @@ macro_rules! cases {
 
         $(
             #[test]
+            #[ignore = "long suite: reviews"]
             fn $name() {
-                if !crate::support::skip_long("reviews") {
-                    $check($old, $new);
-                }
+                $check($old, $new);
             }
         )*
     };

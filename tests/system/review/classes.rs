@@ -146,11 +146,8 @@ fn a_modelled_change_that_cannot_be_simulated_is_no_pass() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_trade_off_has_less_margin_and_gives_the_numbers() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let (_, found) = review(&scratch(), &web(3).replace(PROBE, ""), &web(3).replace(HOOK, ""), "");
     let is_traded = |change: &Value| {
         change["class"] == "less_margin" && change["doubts"].to_string().contains("per run instead of")
@@ -173,11 +170,8 @@ fn a_second_more_until_a_pod_starts_does_not_flip_the_crash_drill() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn the_extra_pods_of_a_rollout_count_against_the_connection_limit() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     // PostgreSQL accepts 97 connections. Three pods open 90, and a fourth during a rollout opens 30 more.
     let database = "---\n{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {\n  \
         selector: {matchLabels: {app: db}}, template: {metadata: {labels: {app: db}},\n  \

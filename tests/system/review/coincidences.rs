@@ -17,11 +17,8 @@ fn on_the_edge() -> String {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_second_more_is_no_worse_if_only_the_guessed_start_up_time_shows_it() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let old = on_the_edge();
     let new =
         edited(&old, "      containers:", "      initContainers: [{name: fetch, image: fetch}]\n      containers:");
@@ -30,11 +27,8 @@ fn a_second_more_is_no_worse_if_only_the_guessed_start_up_time_shows_it() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_much_later_start_still_does_not_pass() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let old = on_the_edge();
     let (_, found) = review(&scratch(), &old, &edited(&old, "initialDelaySeconds: 5", "initialDelaySeconds: 15"), "");
     assert_ne!(found["verdict"], "no_regression", "{found:#}");

@@ -46,11 +46,8 @@ fn slower_recorded_service_times_are_a_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn the_id_of_a_change_depends_on_the_content_of_the_file() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let edit = (r#"Work("60ms")"#, r#"Work(Empirical(file: "t.csv"))"#);
     let id = |new| review("ids", edit, "t.csv", ["time_ms\n20\n", new]).1["changes"][0]["id"].clone();
     let [first, again, other] = ["time_ms\n19\n", "time_ms\r\n19\r\n", "time_ms\n18\n"].map(id);

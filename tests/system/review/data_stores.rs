@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use super::json;
 use crate::support::scratch::Scratch;
-use crate::support::skip_long;
 
 /// A web server and a consumer that use the store at `ADDRESS`.
 const APPLICATION: &str = "apiVersion: apps/v1
@@ -78,11 +77,8 @@ fn removing_the_replication_of_kafka_is_a_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_lower_minimum_of_in_sync_replicas_has_less_margin() {
-    if skip_long("reviews") {
-        return;
-    }
-
     let found = review("in-sync", &kafka(3, 2), &kafka(3, 1));
     assert_eq!(found["changes"][0]["class"], "less_margin", "{found:#}");
     assert!(found["doubts"].to_string().contains("can afford to lose messages"), "{found:#}");
@@ -123,11 +119,8 @@ fn less_replication_has_less_margin_where_it_is_not_simulated() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn moving_from_one_pod_to_cloud_native_pg_is_no_regression() {
-    if skip_long("reviews") {
-        return;
-    }
-
     let cluster = system("postgres://main-rw/app", &resource("postgresql.cnpg.io/v1", "Cluster", "instances: 3"));
     let found = review("cnpg", &system("postgres://pg/app", SINGLE_POSTGRES), &cluster);
     assert_ne!(found["verdict"], "regression", "{found:#}");

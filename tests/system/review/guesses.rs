@@ -33,22 +33,16 @@ fn assert_inconclusive(old: &str, new: &str, expected: &str) {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_probe_timeout_depends_on_how_late_a_pod_answers() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let patient = WEB.replace("timeoutSeconds: 2", "timeoutSeconds: 10");
     assert_inconclusive(&patient, WEB, "is safe with the probe response times at 1.4 s or less");
     assert_inconclusive(WEB, &patient, "is a regression with the probe response times at 1.4 s or less");
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_lower_memory_limit_depends_on_the_usage() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     assert_inconclusive(WEB, &edited(WEB, "4Gi", "1280Mi"), "safe if the peak memory usage of web is below 1280MiB");
     assert_inconclusive(&edited(WEB, "1Gi", "4Gi"), &WEB.replace("1Gi", "2Gi").replace("4Gi", "2Gi"), "below 2GiB");
     let scratch = scratch();
@@ -65,11 +59,8 @@ fn the_time_at_which_a_bad_release_crashes_does_not_decide() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_shorter_minimum_ready_time_or_a_removed_request_has_a_condition() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let ready =
         |seconds: u32| edited(WEB, "  replicas: 3\n", &format!("  replicas: 3\n  minReadySeconds: {seconds}\n"));
     for (new, condition) in
@@ -110,11 +101,8 @@ const WAITING: &str = r#"Scenario(name: "a", duration: "1min", workloads: { "use
     unknowns: { "wait": (range: WaitTime(of: ["db"], low: "0s", high: "700ms")) })"#;
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_review_covers_the_ranges_of_the_unknowns() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let doubts = |high: &str| {
         let old = edited(WAITING, "700ms", high);
@@ -137,11 +125,8 @@ fn an_assumed_unknown_of_a_missing_service_is_reported() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_wider_range_or_swapped_ends_do_not_hide_a_regression() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let setting =
         r#"Setting(path: "services.db.endpoints.query[0]", best: "Sleep(\"700ms\")", worst: "Sleep(\"10ms\")")"#;
@@ -155,11 +140,8 @@ fn a_wider_range_or_swapped_ends_do_not_hide_a_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_smaller_margin_that_the_guessed_requests_do_not_use_has_a_condition() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let pod = |fields: &str| edited(WEB, "      containers:\n", &format!("      {fields}\n      containers:\n"));
     let old = pod("terminationGracePeriodSeconds: 40");
     let new = pod("nodeSelector: {kubernetes.io/arch: arm64}")
@@ -175,11 +157,8 @@ fn a_smaller_margin_that_the_guessed_requests_do_not_use_has_a_condition() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn accepting_a_change_clears_only_its_own_condition() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let (scratch, new) = (scratch(), WEB.replace("cpu: 250m", "cpu: 200m").replace("memory: 1Gi", "memory: 900Mi"));
     let doubt = review(&scratch, WEB, &new, "").1["doubts"][0].to_string();
     let id = doubt.split(' ').find(|word| word.starts_with("change-")).expect(&doubt);

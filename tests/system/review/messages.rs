@@ -19,6 +19,7 @@ fn the_change_that_has_a_schema_error_is_invalid() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_value_that_helm_generates_is_a_change_only_if_the_text_around_it_is() {
     if !has_tools() {
         return;
@@ -49,6 +50,7 @@ fn a_value_that_helm_generates_is_a_change_only_if_the_text_around_it_is() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_patch_is_not_mistaken_for_a_similar_edit_of_another_resource() {
     if !has_tools() {
         return;

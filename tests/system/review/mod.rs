@@ -80,11 +80,8 @@ fn review_warns_if_the_clone_lacks_the_merge_base() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn review_reads_the_old_version_from_git_without_changing_the_work_tree() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let git = |arguments: &str| {
         let identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
@@ -147,11 +144,8 @@ fn reviewing_two_scenario_files_reports_the_changed_field_and_line() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn an_assumptions_file_overrides_guessed_values_but_not_configured_ones() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     scratch.write("a.ron", ASSUMED);
     let (code, found) = review(&scratch, SHOP, &edited(SHOP, "timeout: 2s", "timeout: 100ms"), "--assume a.ron");
@@ -213,11 +207,8 @@ fn review_traces_a_regression_to_its_line_in_a_mounted_nginx_configuration() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_change_that_no_drill_tests_is_not_assessed_but_an_unreadable_file_is_no_pass() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let without_ingress = SHOP.split_once("---\n").unwrap().1;
     assert_eq!(classes(&review(&scratch, SHOP, without_ingress, "").1), ["not_assessed"]);
@@ -257,11 +248,8 @@ fn review_tests_a_change_to_declared_node_pools_on_every_service() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn fixing_one_broken_selector_does_not_hide_a_newly_broken_one() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let old = edited(SHOP, "{selector: {app: web},", "{selector: {app: wep},");
     let new = edited(SHOP, "  selector: {app: orders}", "  selector: {app: order}");
     let (code, found) = review(&scratch(), &old, &new, "");
@@ -277,11 +265,8 @@ fn review_reports_disabling_the_compose_restart_policy_as_a_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_renamed_service_is_compared_with_its_predecessor() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let renamed = SHOP.replace("orders", "sales");
     let (code, found) = review(&scratch, SHOP, &edited(&renamed, "replicas: 3", "replicas: 1"), "");
@@ -301,11 +286,8 @@ fn review_passes_an_equivalent_cpu_notation_and_a_new_log_level() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_review_is_inconclusive_if_passing_depends_on_a_guessed_value() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let deployment = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: api}\nspec: {replicas: 3, \
         selector: {matchLabels: {app: api}}, template: {metadata: {labels: {app: api}}, spec: {containers: [{name: api, \
@@ -350,11 +332,8 @@ const COMPOSE: &str = r#"services:
 "#;
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_renamed_compose_service_is_compared_field_by_field() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let scratch = scratch();
     let renamed = edited(COMPOSE, "  web:", "  site:");
     assert_eq!(review(&scratch, COMPOSE, &renamed, "").1["verdict"], "no_regression");
@@ -364,11 +343,8 @@ fn a_renamed_compose_service_is_compared_field_by_field() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn pools_that_exceed_the_connection_limit_are_reported() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let (_, found) = review(&scratch(), COMPOSE, &edited(COMPOSE, "\"20\"", "\"60\""), "--cap 10");
     assert!(found["doubts"].to_string().contains("180 connections to db, which accepts 97"), "{found:#}");
 }

@@ -94,11 +94,8 @@ spec:
 const SOUND: &str = "readinessProbe: {tcpSocket: {port: 80}}, lifecycle: {preStop: {sleep: {seconds: 10}}}";
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_system_with_a_deployment_per_region_is_reviewed_like_any_other() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let old = behind_one_service(&[US, EUROPE], 3, SOUND);
     let (_, found) = review(&scratch(), &old, &behind_one_service(&[US, EUROPE], 4, SOUND), "");
     assert_eq!(found["verdict"], "no_regression", "{found:#}");
@@ -119,11 +116,8 @@ fn a_system_with_a_deployment_per_region_is_reviewed_like_any_other() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_further_deployment_behind_a_service_is_compared_with_the_first() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let old = behind_one_service(&[US], 3, SOUND);
     for (container, passes) in [(SOUND, true), ("readinessProbe: {tcpSocket: {port: 80}}", false)] {
         let (_, found) = review(&scratch(), &old, &behind_one_service(&[US, US], 3, container), "--cap 10");

@@ -3,7 +3,6 @@
 use serde_json::Value;
 
 use super::{review, scratch};
-use crate::support::skip_long;
 
 const OLD_ADDRESS: &str = "{name: POSTGRES_HOST, value: pg}";
 
@@ -44,10 +43,8 @@ fn a_move_to_a_managed_database_is_no_regression() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_move_to_another_database_in_the_cluster_is_compared_with_the_old_one() {
-    if skip_long("reviews") {
-        return;
-    }
     let databases = database("pg") + &database("main");
     let moved = "{name: DATABASE_URL, value: 'postgres://main:5432/shop'}";
     let (_, found) =
@@ -56,10 +53,8 @@ fn a_move_to_another_database_in_the_cluster_is_compared_with_the_old_one() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_store_outside_the_cluster_is_neither_released_nor_drained() {
-    if skip_long("reviews") {
-        return;
-    }
     let with_pool = |size: u32| {
         callers(&format!(
             "{{name: DATABASE_URL, value: 'postgres://db.example.com/shop?pool_max_conns={size}&connect_timeout={size}'}}"

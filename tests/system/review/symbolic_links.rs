@@ -84,11 +84,8 @@ fn a_link_from_a_data_file_of_a_scenario_is_refused() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_link_within_the_repository_is_followed() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     for (test, target) in [("relative", "../deploy"), ("returning", "../../links-returning/deploy"), ("absolute", "")] {
         let repository = Repository::new(test);
         let root = repository.scratch.0.canonicalize().unwrap();

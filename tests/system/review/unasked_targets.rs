@@ -24,6 +24,7 @@ fn the_folder_of_another_environment_is_out_of_scope() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn the_values_of_another_environment_are_out_of_scope() {
     if !has_tools() {
         return;

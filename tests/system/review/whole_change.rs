@@ -19,11 +19,8 @@ fn with_nodes(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_change_and_its_reverse_are_not_both_regressions() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let slow_probe = web(3).replace("periodSeconds: 2", "initialDelaySeconds: 20");
     // The probe stops a broken release, but delays each restart.
     assert_eq!(verdicts(&web(3).replace(PROBE, ""), &slow_probe), ["inconclusive", "regression"]);
@@ -36,11 +33,8 @@ fn a_change_and_its_reverse_are_not_both_regressions() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn an_unrelated_gain_does_not_make_a_loss_pass() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     assert_eq!(verdicts(&web(3).replace(PROBE, ""), &web(3).replace(HOOK, "")), ["inconclusive", "regression"]);
 }
 
@@ -54,11 +48,8 @@ fn the_first_drill_applies_the_change_to_the_old_pods() {
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn traffic_is_conserved_if_a_route_gets_pods_of_its_own() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let service = |name: &str, replicas: u32| {
         web(replicas).replace("name: web", &format!("name: {name}")).replace("app: web", &format!("app: {name}"))
             + &format!(
@@ -125,21 +116,15 @@ fn losing_the_hint_at_an_ingress_controller_or_changing_its_class_is_not_assesse
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn the_requests_that_a_second_replica_can_hold_do_not_count_against_it() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let caller = |replicas: u32| web(replicas) + "          env: [{name: PAY_URL, value: 'https://example.com'}]\n";
     assert_eq!(verdicts(&caller(1), &caller(2)), ["no_regression", "regression"]);
 }
 
 #[test]
+#[ignore = "long suite: reviews"]
 fn a_removed_workload_does_not_keep_other_changes_from_being_tested_with_other_guesses() {
-    if crate::support::skip_long("reviews") {
-        return;
-    }
-
     let api = web(3).replace("periodSeconds: 2", "periodSeconds: 1").replace("seconds: 5", "seconds: 15");
     let budget = "---\n{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: web},\n  \
                   spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}}\n";
@@ -163,6 +148,7 @@ fn a_first_cpu_limit_has_a_condition_because_the_cores_without_it_are_a_guess() 
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn the_repair_of_a_chart_that_did_not_render_is_no_regression() {
     if !has_tools() {
         return;
@@ -194,6 +180,7 @@ fn only_a_folder_of_examples_or_tests_excuses_an_unread_manifest() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_staging_target_that_never_rendered_blocks_only_its_own_changes() {
     if !crate::support::repository::has_tools() {
         return;

@@ -352,11 +352,8 @@ fn a_random_busy_period_does_not_fail_but_a_growing_queue_does() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_sizes_that_capacity_saves_pass_a_test() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch =
         extend(QUEUES, r#"seed: 1, services: { "web": (replicas: 2) }, workloads: { "users": (rate: "16/s") }"#);
     scratch.expect(0, "capacity s.ron --for 2x --save saved.ron --fail-on-inconclusive");

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::report::report;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::results::Verdict;
 use sim_core::{Draw, RequestRng};

@@ -157,11 +157,8 @@ fn a_crash_loop_behind_retries_fails_the_run() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn messages_that_slowly_pile_up_do_not_pass() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch(
         "messages",
         r#"components: {"mails": Queue(to: "mailer/send")},
@@ -210,11 +207,8 @@ fn more_redeliveries_are_no_regression_if_they_save_messages() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_run_that_is_slow_throughout_needs_a_latency_check() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch(
         "slow",
         r#"services: {"web": (replicas: 10, workers: 2, endpoints: {"get": [Work("100ms")]})},
@@ -284,11 +278,8 @@ fn capacity_recommends_less_than_the_throughput_if_no_check_limits_the_load() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_pool_that_stays_too_small_never_recovers() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch(
         "pool",
         r#"components: {"pool": Pool(to: "db", max: 2, timeout: "1s")},

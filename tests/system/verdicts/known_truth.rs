@@ -71,7 +71,8 @@ fn seeds() -> Vec<u64> {
     if std::env::var_os("GAMEDAY_SEEDS").is_some() || crate::support::slow_case_sampling::is_full("swarm") {
         return crate::support::generated::seeds(0..SEEDS);
     }
-    Vec::from_iter(0..if crate::support::skip_long("swarm") { 1 } else { SAMPLED_SEEDS })
+    let is_sampled = crate::support::slow_case_sampling::includes("swarm", std::thread::current().name().unwrap());
+    Vec::from_iter(0..if is_sampled { SAMPLED_SEEDS } else { 1 })
 }
 
 fn scratch(file: &str, text: &str) -> Scratch {

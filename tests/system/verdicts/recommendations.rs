@@ -19,11 +19,8 @@ const CHECKS: [&str; 3] =
     [r#"(slo: "users", good: "99%", within: "300ms")"#, r#"(metric: "latency.p99", below: "400ms")"#, ""];
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_command_that_capacity_prints_passes_strictly() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     for (expect, seed) in CHECKS.into_iter().zip(1..) {
         let scratch = Scratch::new(&format!("recommended-load-{seed}"), "web.ron", &web(seed, 30, expect));
         for options in ["--ci-width 10%", "--ci-width 10% --survive pod", "--ci-width 10% --for 4x"] {
@@ -33,11 +30,8 @@ fn the_command_that_capacity_prints_passes_strictly() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn the_command_that_advise_prints_passes_strictly() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     for (expect, seed) in CHECKS[..2].iter().zip(1..) {
         let scratch = Scratch::new(&format!("recommended-fix-{seed}"), "web.ron", &web(seed, 110, expect));
         assert_eq!(run_suggested(&scratch, "advise web.ron --runs 200"), Some(0), "{expect}");
@@ -52,11 +46,8 @@ fn sizing_says_that_it_gives_up_redundancy() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn adding_an_slo_does_not_raise_the_capacity_of_a_consumer() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let limit = |name: &str, expect: &str| {
         let text = format!(
             r#"Scenario(

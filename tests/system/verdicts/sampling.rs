@@ -62,11 +62,8 @@ fn the_options_bound_the_sample() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn a_large_scenario_gets_one_replication_in_a_run_and_four_in_a_test() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch(&HEALTHY.replace("20s", "5h").replace("20/s", "700/s"));
     assert!(scratch.expect(0, "run s.ron --no-report").contains("1 replication; `gameday test` runs more"));
     assert_eq!(scratch.json(0, "test s.ron")["tests"][0]["replications"], 4);
@@ -262,11 +259,8 @@ fn the_cause_of_writes_that_are_lost_with_a_leader_names_the_setting() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn capacity_confirms_only_its_answer() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch(include_str!("../../../scripts/benchmark/shop.ron"));
     let answer = scratch.json(0, "capacity s.ron");
     assert!(answer["runs"].as_u64() <= Some(200), "{answer}");

@@ -86,11 +86,8 @@ fn guessed_calls_matter_only_if_their_callee_is_further_away() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn no_gate_passes_on_an_unknown() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch("gates", HOST);
     assert!(scratch.expect(99, "test s.ron").contains("at least 3"));
     scratch.expect(0, "snapshot s.ron --update");
@@ -108,11 +105,8 @@ fn no_gate_passes_on_an_unknown() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn capacity_has_the_range_of_the_unknowns_and_the_utilisation_law() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = scratch("capacity", HOST);
     let command = "capacity s.ron --reps 4 --ci-width 10%";
     let (_, found) = json(&scratch, command);

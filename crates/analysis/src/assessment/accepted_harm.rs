@@ -1,6 +1,6 @@
 //! Decides which lasting harm a scenario accepts, for a run and for an estimate over a period alike.
 
-use gameday_spec::schema::{Allowance, During, Expect};
+use gameday_loader::schema::{Allowance, During, Expect};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Metric;
 

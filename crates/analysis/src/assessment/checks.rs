@@ -20,7 +20,7 @@
 //!
 //! A violated consistency guarantee of a store is always reported as a failed check.
 
-use gameday_spec::schema::During;
+use gameday_loader::schema::During;
 use indexmap::IndexMap;
 use sim_core::digits::grouped;
 use sim_core::results::{Check, Verdict};

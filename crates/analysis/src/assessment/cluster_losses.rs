@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use gameday_spec::layout::{Layout, each_call};
-use gameday_spec::schema::{CONTROL_PLANE_LABELS, Fault, NodePool, PodCondition, PodOwner, split_reference};
-use gameday_spec::text::{Code, Problem, key};
+use gameday_loader::layout::{Layout, each_call};
+use gameday_loader::schema::{CONTROL_PLANE_LABELS, Fault, NodePool, PodCondition, PodOwner, split_reference};
+use gameday_loader::text::{Code, Problem, key};
 use models::chaos::NodeLoss;
 use models::consensus::ConsensusGroupId;
 use models::place::NodeId;

@@ -3,7 +3,7 @@
 //! A team can choose three or four replicas, but not 40 or 400 req/s. A study therefore treats two configurations as
 //! alternatives only if they face the same demands.
 
-use gameday_spec::schema::{Fault, Scenario, Workload};
+use gameday_loader::schema::{Fault, Scenario, Workload};
 use sim_core::rng::hash_name;
 
 /// Hashes the demands of `scenario`: its traffic, faults, released versions, initial state, network, duration and

@@ -1,7 +1,7 @@
 //! Judges checks by estimates of long-run availability, each of which has an interval of its own.
 
 use gameday_availability::Unavailability;
-use gameday_spec::schema::{Allowance, Fault, Scenario};
+use gameday_loader::schema::{Allowance, Fault, Scenario};
 use models::chaos::Hits;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};

@@ -2,9 +2,9 @@
 //! verdict, so stored replications can be assessed in any number and without their scenario.
 
 use gameday_engine::measure::StepMetrics;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Allowance, Expect};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Allowance, Expect};
 use models::component::HarmSignal;
 use models::raft::check::Rule;
 use serde::{Deserialize, Serialize};

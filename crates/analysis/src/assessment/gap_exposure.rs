@@ -1,10 +1,10 @@
 //! Finds the gaps of a scenario that one replication exposed.
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Allowance, Exposure};
-use gameday_spec::text::{Code, Problem};
-use gameday_spec::validate::{self, KnownGap};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Allowance, Exposure};
+use gameday_loader::text::{Code, Problem};
+use gameday_loader::validate::{self, KnownGap};
 use models::cluster::ReplicaSetId;
 use models::self_healing::Affected;
 use serde::{Deserialize, Serialize};

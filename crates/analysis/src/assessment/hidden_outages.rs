@@ -6,8 +6,8 @@
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::measure::slow::Outcomes;
-use gameday_spec::layout::{Layout, each_call};
-use gameday_spec::schema::{Step, walk};
+use gameday_loader::layout::{Layout, each_call};
+use gameday_loader::schema::{Step, walk};
 use models::outcome::Outcome;
 use serde::{Deserialize, Serialize};
 use sim_core::Time;

@@ -1,8 +1,8 @@
 //! Finds the recoveries of one replication that are cleaner in the simulation than they may be in the real system.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Allowance;
-use gameday_spec::text::{Code, Problem, key};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Allowance;
+use gameday_loader::text::{Code, Problem, key};
 use models::requests::attribution::Mechanism;
 use sim_core::condition::ConditionKind;
 

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::cluster::RecoveryEnd;
-use gameday_spec::layout::Layout;
-use gameday_spec::text::{Code, Problem};
+use gameday_loader::layout::Layout;
+use gameday_loader::text::{Code, Problem};
 use models::chaos::FaultId;
 use models::self_healing::Affected;
 use sim_core::Time;

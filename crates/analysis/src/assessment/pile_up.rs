@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use gameday_engine::measure::Readings;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Scenario, Workload};
-use gameday_spec::text::key;
-use gameday_spec::validate;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Scenario, Workload};
+use gameday_loader::text::key;
+use gameday_loader::validate;
 use models::component::{ComponentId, HarmSignal};
 use models::traffic::{Arrivals, Profile};
 use serde::{Deserialize, Serialize};

@@ -3,9 +3,9 @@
 //! A simulated quota admits a pod that lacks a request or limit that it counts. Kubernetes refuses that pod, unless a
 //! LimitRange gives it a default. Source: `Constraints` in `pkg/quota/v1/evaluator/core/pods.go`.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Quota, Service};
-use gameday_spec::text::{Code, Problem, key};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Quota, Service};
+use gameday_loader::text::{Code, Problem, key};
 use sim_core::condition::ConditionKind;
 
 use super::gap_exposure::ExposedGap;

@@ -3,7 +3,7 @@
 //! For example, a fault pauses one of sixty pods, and only the database matters. Replications that spare it agree with
 //! each other, so no interval can reveal the harm. The sample therefore continues until the database has been hit.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use indexmap::IndexMap;
 use models::chaos::{FaultId, VictimKind};
 use models::service::ServiceId;

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Service;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Service;
 use models::cluster::{FailedStart, PendingStart, ReplicaSetId};
 use models::gitops::{Drift, SelfHeal};
 use models::requests::attribution::Mechanism;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Allowance;
-use gameday_spec::text::{Code, Problem};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Allowance;
+use gameday_loader::text::{Code, Problem};
 use serde::{Deserialize, Serialize};
 use sim_core::condition::ConditionKind;
 use sim_core::{SimDuration, Time};

@@ -3,8 +3,8 @@
 //! For example, a version that crashes after ten minutes meets every check of a five-minute run.
 
 use gameday_engine::measure::release::VersionCount;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Version;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Version;
 use models::cluster::{Leak, ReleaseId};
 use models::rollout::Phase;
 use sim_core::harm::Harm;

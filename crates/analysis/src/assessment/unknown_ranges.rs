@@ -7,9 +7,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::{Scenario, Unknown, UnknownRange};
-use gameday_spec::unknown_values::assume;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::{Scenario, Unknown, UnknownRange};
+use gameday_loader::unknown_values::assume;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};

@@ -1,7 +1,7 @@
 //! Finds the metrics of components that count harm which cannot be undone: lost writes, dead letters and repeats.
 
 use gameday_availability::Indicator;
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use models::component::{ComponentId, HarmSignal};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Metric;

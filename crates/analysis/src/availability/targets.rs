@@ -2,9 +2,9 @@
 
 use gameday_availability::{Estimate, Indicator, Measure, mean_rates, write_rate};
 use gameday_engine::measure::objective::Objective;
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Expect, Scenario};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Expect, Scenario};
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
 use models::requests::workload::WorkloadId;

@@ -5,8 +5,8 @@
 
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::chaos::AROUND;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Fault, Target};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Fault, Target};
 use models::chaos::Slowdown;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use gameday_engine::alerting::Alerting;
 use gameday_engine::monitor::Budget;
-use gameday_spec::schema::Monitoring;
+use gameday_loader::schema::Monitoring;
 use monitoring::rules::{Alert, Evaluability};
 use sim_core::logs::{AlertEpisode, Logs, MonitoringFlaw, Page};
 use sim_core::metric_value::MetricValue;

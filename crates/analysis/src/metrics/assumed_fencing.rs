@@ -1,6 +1,6 @@
 //! Says when a replication lost no more writes only because its database's former primary was assumed to be fenced.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::requests::attribution::Mechanism;
 use sim_core::qualifications::Caveat;
 

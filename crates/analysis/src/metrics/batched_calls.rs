@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::subject::Subject;
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Service, Step, walk};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Service, Step, walk};
 use sim_core::metric_value::MetricValue;
 
 /// For each subject that depends on such a call, the largest mean size of a batch. `values` are the run's metrics.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::Calls;
-use gameday_spec::layout::{Caller, Layout, Site};
-use gameday_spec::schema::{Scenario, Step, walk};
+use gameday_loader::layout::{Caller, Layout, Site};
+use gameday_loader::schema::{Scenario, Step, walk};
 use sim_core::logs::{CallEdge, ComponentUse};
 
 use super::Replication;

@@ -4,7 +4,7 @@ use gameday_engine::measure::Measure;
 use gameday_engine::measure::chaos::{AROUND, ActionRecord, ChaosMeter, InjectionRecord};
 use gameday_engine::measure::cluster::ClusterMeter;
 use gameday_engine::measure::cluster::RecoveryEnd;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::requests::attribution::Mechanism;
 use models::self_healing::Affected;
 use sim_core::logs::{Action, Injection, JournalEntry, JournalEvent};

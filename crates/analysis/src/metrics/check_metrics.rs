@@ -3,9 +3,9 @@
 use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::windows::Covered;
 use gameday_engine::measure::{Measure, Readings, ServiceMeter, Tally};
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Scenario, Service};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Scenario, Service};
 use sim_core::metric_value::{Metric, MetricValue};
 
 use super::derived_values::Totals;

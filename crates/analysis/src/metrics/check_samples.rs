@@ -2,8 +2,8 @@
 
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Bound, During, Expect, Scenario, Step, walk};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Bound, During, Expect, Scenario, Step, walk};
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::{Better, Metric, MetricValue};
 use sim_core::results::Check;

@@ -2,10 +2,10 @@
 
 use std::cell::OnceCell;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Expect, Scenario};
-use gameday_spec::text::{Code, Problem};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Expect, Scenario};
+use gameday_loader::text::{Code, Problem};
 
 use super::{Catalogue, NameError, catalogue};
 

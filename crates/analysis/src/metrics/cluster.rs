@@ -1,8 +1,8 @@
 //! Cluster metrics, series and tables: replicas, scaling, self-healing, probes, nodes and cost.
 
 use gameday_engine::measure::cluster::{ClusterMeter, RecoveryEnd, ReplicaSetMeter};
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use models::api::Reading;
 use models::cluster::ClusterGauge;
 use models::component::model_server::OUTPUT_TOKENS;

@@ -10,8 +10,8 @@ use flate2::Compression;
 use flate2::bufread::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use gameday_engine::measure::subject::Subject;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Scenario};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Scenario};
 use sim_core::metric_value::{Attention, Metric, MetricValue};
 use sim_core::results::{Distribution, Series};
 

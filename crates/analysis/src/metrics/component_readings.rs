@@ -3,7 +3,7 @@
 
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::component_metrics::{PolicyMeter, ReadingMeter, Sum};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::component::{Component, ComponentId};
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::{Kind, Reading};

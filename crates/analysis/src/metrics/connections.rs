@@ -1,7 +1,7 @@
 //! Metrics of the connections to a service.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use models::connection::ConnectionStats;
 use models::service::ServiceId;
 use sim_core::Time;

@@ -1,6 +1,6 @@
 //! Per-container metrics, for services whose pods have more than one container.
 
-use gameday_spec::schema::{Scenario, Service};
+use gameday_loader::schema::{Scenario, Service};
 use models::service::ServiceId;
 use sim_core::Time;
 use sim_core::metric_value::MetricValue;

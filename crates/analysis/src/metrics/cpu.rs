@@ -1,7 +1,7 @@
 //! Metrics of CPU throttling, and of waiting for CPU on a saturated node.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::schema::{Scenario, Service};
+use gameday_loader::schema::{Scenario, Service};
 use models::cpu::CpuUsage;
 use models::service::ServiceId;
 use sim_core::Time;

@@ -5,8 +5,8 @@ pub(super) mod elections;
 pub(super) mod flapping;
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
-use gameday_spec::text::{self, Outline};
+use gameday_loader::layout::Layout;
+use gameday_loader::text::{self, Outline};
 use models::cluster::ReplicaSetId;
 use models::scale::Autoscaler;
 use models::scale::constraint::{Constraint, Rule};

@@ -7,8 +7,8 @@
 use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::windows::Covered;
 use gameday_engine::measure::{Measure, Tally};
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::During;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::During;
 use models::world::Gauge;
 use sim_core::metric_value::MetricValue;
 use sim_core::{Time, metric};

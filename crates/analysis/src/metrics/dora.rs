@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::pipeline::Push;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Pipeline, Team};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Pipeline, Team};
 use models::cluster::ReleaseId;
 use models::pipeline::PipelineId;
 use sim_core::metric_value::MetricValue;

@@ -1,8 +1,8 @@
 //! Finds what explains each failed check: an incident, which then comes before larger ones, or else a cause of its own.
 
 use gameday_engine::measure::subject::possible_names;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Expect, Scenario};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Expect, Scenario};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::metric;

@@ -5,8 +5,8 @@
 //! service, or on a node without pods, is therefore not reported.
 
 use gameday_engine::measure::chaos::AROUND;
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::InjectionSpec;
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::InjectionSpec;
 use models::chaos::{FaultId, Hits, Named};
 use models::metric_spec::Kind;
 use models::requests::attribution::Mechanism;

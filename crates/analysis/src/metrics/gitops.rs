@@ -1,6 +1,6 @@
 //! Lists the changes that GitOps controllers reverted.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::gitops::{Drift, Reverted};
 use sim_core::logs::GitOpsRevert;
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use sim_core::harm::Harm;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;

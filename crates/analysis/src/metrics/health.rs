@@ -21,7 +21,7 @@ mod incidents;
 use gameday_engine::measure::StepMetrics;
 use gameday_engine::measure::cluster::LeaderMeter;
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::Kind;

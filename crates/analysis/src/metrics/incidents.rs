@@ -13,7 +13,7 @@ pub(super) mod replication_lag;
 pub(crate) mod requests;
 mod stuck_messages;
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};

@@ -4,7 +4,7 @@
 //! that it would have completed from the step at which it was lost.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use models::requests::workload::{Funnel, FunnelStep};
 use models::traffic::Visit;
 use serde::{Deserialize, Serialize};

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gameday_engine::measure::subject::possible_names;
-use gameday_spec::text::{Suggestion, closest};
+use gameday_loader::text::{Suggestion, closest};
 use indexmap::IndexSet;
 use sim_core::metric;
 use sim_core::metric_value::{Attention, Metric};

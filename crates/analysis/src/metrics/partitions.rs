@@ -1,8 +1,8 @@
 //! Lists the network partitions of a run, for the maps.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Target;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Target;
 use models::chaos::{Disruption, Impact};
 use sim_core::logs::Partition;
 

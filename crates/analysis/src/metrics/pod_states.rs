@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::cluster::PodState;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::world::World;

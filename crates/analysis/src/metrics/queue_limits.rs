@@ -2,8 +2,8 @@
 //! says less than its number of requests suggests.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::each_call;
-use gameday_spec::schema::Scenario;
+use gameday_loader::layout::each_call;
+use gameday_loader::schema::Scenario;
 use models::policy::CallPolicy;
 use models::world::Gauge;
 use sim_core::SimDuration;

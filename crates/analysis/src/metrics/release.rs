@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use gameday_engine::measure::release::{ReleaseMeter, VersionCount};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::cluster::ReleaseId;
 use models::rollout::Phase;
 use models::service::ServiceId;

@@ -1,7 +1,7 @@
 //! Time series of CPU throttling, sidecars and connections. Each covers only the services that it applies to.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 use models::connection::ConnectionStats;
 use models::service::ServiceId;
 use sim_core::Time;

@@ -65,7 +65,7 @@ use gameday_engine::measure::Measure;
 use gameday_engine::measure::causes::{BadRequests, StepCauses};
 use gameday_engine::measure::objective::SlowBudget;
 use gameday_engine::topology::Topology;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::chaos::Named;
 use models::cluster::ReplicaSetId;
 use models::requests::attribution::{DegradationCause, Held, Holder, Kind, Part};

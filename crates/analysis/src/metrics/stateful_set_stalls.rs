@@ -1,6 +1,6 @@
 //! Describes why pods of StatefulSets could not run.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::stateful::{Stall, StallReason, VolumeScope};
 use sim_core::cause_kind::CauseKind;
 use sim_core::{Time, logs};

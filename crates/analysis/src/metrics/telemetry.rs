@@ -1,7 +1,7 @@
 //! Tracing and logging metrics: the percentage of requests that can be investigated afterwards, and the data volume.
 
 use gameday_engine::telemetry::Fraction;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 

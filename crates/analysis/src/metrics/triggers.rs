@@ -3,7 +3,7 @@
 //! An event scores higher if it is close to the root cause, its typical symptoms were observed, it is severe, and it is
 //! recent. Two kinds of event are never chosen: a mild one whose symptoms are absent, and a fault that was injected
 //! repeatedly, on equal victims, without an incident. The result is a correlation, which
-//! `gameday_experiments::confirm` can test.
+//! `gameday_studies::confirm` can test.
 
 mod candidates;
 mod harm_mechanism;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 
 use gameday_engine::measure::chaos::InjectionRecord;
 use gameday_engine::measure::subject::Subject;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::InjectionSpec;
-use gameday_spec::text::key;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::InjectionSpec;
+use gameday_loader::text::key;
 use models::chaos::{FaultId, Named};
 use sim_core::Time;
 use sim_core::results::DegradedPeriod;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use insta::assert_snapshot;
 
 /// A valid scenario that uses all cluster settings.
-const GOOD: &str = include_str!("good.ron");
+const GOOD: &str = include_str!("../../../loader/src/validate/tests/good.ron");
 
 fn diagnostics(text: &str) -> Option<String> {
     let parsed = gameday_analysis::parse(&Source::new("shop.ron", text), Path::new("."));

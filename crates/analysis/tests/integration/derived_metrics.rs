@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, Results, Verdict};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 
 /// Runs a shop that depends on a store, and a mail service that is not on the request path.

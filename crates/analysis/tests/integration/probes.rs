@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::path::Path;
 
 use gameday_engine::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use sim_core::results::Results;
 use sim_core::sim::Sim;
 use sim_core::{Seed, Time};

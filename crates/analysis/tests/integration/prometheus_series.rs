@@ -12,8 +12,8 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::scraped_series;
 use gameday_engine::monitor::ScrapedSeries;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 

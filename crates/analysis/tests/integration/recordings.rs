@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::world::{Fact, World};
 use sim_core::sim::Observer;
 use sim_core::{SimDuration, Time};

@@ -126,7 +126,7 @@ fn a_lightly_loaded_system_recovers_from_every_fault() {
         }
     }
     // Many a component has no servers of its own, or none that a fault of this type can hit.
-    let parse = |text: &str| gameday_analysis::parse(&gameday_spec::text::Source::new("test.ron", text), "".as_ref());
+    let parse = |text: &str| gameday_analysis::parse(&gameday_loader::text::Source::new("test.ron", text), "".as_ref());
     cases.retain(|(_, text)| !text.contains(TARGETS[3]) || parse(text).is_ok());
 
     let failures: Vec<String> = (support::sampled("swarm", cases).into_par_iter())

@@ -11,8 +11,8 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::balance::{BackendId, Backends, Balance, BuildContext, Choice, Follows, Picked, Settled};
 use models::check::Ledger;
 use models::service::ServiceId;
@@ -55,7 +55,7 @@ pub fn autoscaler(strategy: &str) {
     let set = format!("services.api.autoscaler={strategy}");
     let unchecked = Source::new("contract.ron", SYSTEM)
         .set(&set)
-        .and_then(|source| gameday_spec::schema::Scenario::from_source(&source));
+        .and_then(|source| gameday_loader::schema::Scenario::from_source(&source));
     let limits = unchecked.ok().map(|scenario| scenario.services["api"].autoscaler.limits());
     let limits = limits.map(|limits| limits.unwrap_or_else(|| panic!("{strategy} must declare its limits")));
     let replicas = limits.map_or(4, |limits| 4.min(limits.max).max(limits.min));

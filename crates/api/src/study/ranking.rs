@@ -1,7 +1,7 @@
 //! Gathers what the first screen of a study shows: its verdicts, and the strategies in which its configurations differ.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Contrast, Plan, StudyAssessment};
+use gameday_studies::study::{Contrast, Plan, StudyAssessment};
 use reports::Constraint;
 use reports::ranking::Ranking;
 use sim_core::condition::ConditionKind;

@@ -1,7 +1,7 @@
 //! Describes the verdict of a sweep.
 
 use gameday_analysis::assessment::Assessment;
-use gameday_experiments::study::{Answer, Contrast, Plan, StudyAssessment};
+use gameday_studies::study::{Answer, Contrast, Plan, StudyAssessment};
 use reports::answer::Answer as PageAnswer;
 use reports::ranking::Ranking;
 use reports::terminal::{paragraph, ranked_study};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::Scenario;
 use models::requests::workload::{ArrivalStream, Source};
 use models::traffic::{Arrivals, Arrive, BuildContext, Profile};
 use sim_core::{Draw, Rate, Rng, Seed, SimDuration, Time};

@@ -3,8 +3,8 @@
 //! The cycle is the longest wave or repeated schedule. If anything varies in another way, it also covers the
 //! `duration`, and that part repeats after each `duration`.
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::schema::{Scenario, Workload};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::schema::{Scenario, Workload};
 use models::scale::{Autoscaler, Scale, Scheduled};
 use models::traffic::{Arrivals, BuildContext, Profile, Shape};
 use sim_core::{Rate, Seed, SimDuration, Time};

@@ -1,7 +1,7 @@
 //! Writes an episode as an ordinary scenario, with fixed times and named victims.
 
-use gameday_spec::schema::{Allowance, Fault, Scenario, Target};
-use gameday_spec::text::{inline, key};
+use gameday_loader::schema::{Allowance, Fault, Scenario, Target};
+use gameday_loader::text::{inline, key};
 use models::chaos::{At, ForcedDraw, Random, Schedule, Times};
 use models::traffic::Profile;
 use sim_core::{Distribution, Rate, Ratio, SimDuration};

@@ -1,6 +1,6 @@
 //! Adds faults, operator actions and steady-state checks to a world, and locates the remote components that they affect.
 
-use gameday_spec::schema::{Fault, SteadyState, Target};
+use gameday_loader::schema::{Fault, SteadyState, Target};
 use models::chaos::{self, BuildContext, Disruption, Role, SlowResponse};
 use models::component::Host;
 use models::place::{NodeId, RegionId, ZoneId};

@@ -1,7 +1,7 @@
 //! Adds the control plane, replica sets, autoscalers and probes to a world.
 
-use gameday_spec::layout::Caller;
-use gameday_spec::schema::{
+use gameday_loader::layout::Caller;
+use gameday_loader::schema::{
     ControlPlane, CountedMessages, Group, Pod, PodContainer, RaftGroup, Service, SourcedSignal, sourced_signals,
 };
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, SignalView, Source, Template};

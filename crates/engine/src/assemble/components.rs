@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::Caller;
-use gameday_spec::schema::{Service, Step};
+use gameday_loader::layout::Caller;
+use gameday_loader::schema::{Service, Step};
 use models::component::{BuildContext, ComponentId, DataOwner, Division, Guest};
 use models::requests::plan::{EndpointId, SiteId};
 use models::service::{Discipline, ServiceId};

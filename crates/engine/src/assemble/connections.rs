@@ -1,6 +1,6 @@
 //! Gives servers and callers their connection settings.
 
-use gameday_spec::schema::Service;
+use gameday_loader::schema::Service;
 use models::connection::{Caller, ClientConnections};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;

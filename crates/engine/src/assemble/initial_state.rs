@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::schema::{NamedNode, RunningPod};
+use gameday_loader::schema::{NamedNode, RunningPod};
 use models::cluster::InitialPod;
 use models::place::NodeId;
 use models::world::World;

@@ -15,9 +15,9 @@ mod request_plan;
 
 use std::collections::BTreeMap;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Scenario, Service, Workload, by_name};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Scenario, Service, Workload, by_name};
 use models::balance::{Balance, BuildContext, Pool};
 use models::network::Network;
 use models::place::RegionId;
@@ -38,7 +38,7 @@ use crate::topology::Topology;
 /// Probes sleep only in longer runs, so that the observers of an ordinary run see each probe.
 const SLEEP_AFTER: SimDuration = SimDuration::from_secs(86_400);
 
-/// Builds the world that `scenario` describes; panics if it has not been [validated](gameday_spec::validate).
+/// Builds the world that `scenario` describes; panics if it has not been [validated](gameday_loader::validate).
 pub fn assemble(scenario: &Scenario, inputs: &Inputs, seed: Seed) -> World {
     let mut world = Assembly::new(scenario, inputs, seed).world();
     crate::monitor::instrument(&mut world, scenario, inputs);

@@ -1,6 +1,6 @@
 //! Adds what watches a run in order to inject faults: nemeses, and triggers on metrics and on the journal.
 
-use gameday_spec::live_names;
+use gameday_loader::live_names;
 use models::chaos::{FaultId, LiveSource, Trigger, TriggerId};
 use models::world::World;
 

@@ -1,6 +1,6 @@
 //! Adds node pools to a world.
 
-use gameday_spec::schema::NodePool;
+use gameday_loader::schema::NodePool;
 use models::cluster::{Pool, Provision};
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::pod::Resources;

@@ -1,7 +1,7 @@
 //! Builds the configuration changes that operator actions apply during a run.
 
-use gameday_spec::layout::each_call;
-use gameday_spec::schema::{InjectionSpec, Scenario};
+use gameday_loader::layout::each_call;
+use gameday_loader::schema::{InjectionSpec, Scenario};
 use models::chaos::Named;
 use models::chaos::operator::{Change, Changes};
 use models::policy::CallPolicy;

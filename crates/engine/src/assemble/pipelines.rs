@@ -1,6 +1,6 @@
 //! Adds CI/CD pipelines to a world, with their jobs and the teams that push changes.
 
-use gameday_spec::schema::{Team, by_name};
+use gameday_loader::schema::{Team, by_name};
 use models::cluster::ReleaseId;
 use models::pipeline::{self, Change, Pipeline};
 use models::requests::workload::Shares;

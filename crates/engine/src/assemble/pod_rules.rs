@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::schema::{Group, Neighbour, PodOwner, Service, Spread, Version};
+use gameday_loader::schema::{Group, Neighbour, PodOwner, Service, Spread, Version};
 use models::cluster::{QuotaAmounts, ReplicaSetId, UNREACHABLE_TAINT};
 use models::pod::Resources;
 use models::schedule::defaults::{HOSTNAME_KEY, REGION_KEY};

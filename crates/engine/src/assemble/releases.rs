@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use gameday_spec::schema::{Release, Version, When};
+use gameday_loader::schema::{Release, Version, When};
 use models::cluster::{self, Defects, ReplicaSetId, Template};
 use models::world::World;
 use sim_core::Time;

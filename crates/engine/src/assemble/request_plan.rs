@@ -1,6 +1,6 @@
 //! Compiles endpoints and call sites into the plan that requests execute.
 
-use gameday_spec::schema::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
+use gameday_loader::schema::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
 use models::balance::ServerGroup;
 use models::component::Component;
 use models::outcome::Outcome;

@@ -15,9 +15,9 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{LIMIT_DEFAULT, Scenario};
-use gameday_spec::validate::RECORDED_INJECTIONS_MAX;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{LIMIT_DEFAULT, Scenario};
+use gameday_loader::validate::RECORDED_INJECTIONS_MAX;
 use models::chaos::{CheckId, Draws, FaultId, InjectionId, Victims};
 use models::consensus::ConsensusGroupId;
 use models::raft::MemberId;

@@ -12,7 +12,7 @@
 //!
 //! A stall that starts and ends within one sampling interval is underestimated.
 
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::component::HarmSignal;
 use models::place::RegionId;
 use models::world::World;
@@ -76,7 +76,7 @@ pub(super) struct Demand {
 impl Demand {
     pub(super) fn new(layout: &Layout<'_>) -> Demand {
         let scenario = layout.scenario;
-        let feedback = |workload: &gameday_spec::schema::Workload| match (&workload.users, &workload.visit) {
+        let feedback = |workload: &gameday_loader::schema::Workload| match (&workload.users, &workload.visit) {
             (Some(users), _) => Feedback::Users(f64::from(users.count)),
             (_, Some(visit)) => {
                 // A recorded think time is not available here. Zero gives the highest demand.

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Fault, SteadyState, Target};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Fault, SteadyState, Target};
 use models::chaos::{CheckId, Impact, Named, Prerequisite};
 use models::cluster::ReplicaSetId;
 use models::component::ComponentId;

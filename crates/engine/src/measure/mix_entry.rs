@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 
 use super::objective::{Objective, SlowBudget};
 use super::slow::SlowLog;

@@ -34,8 +34,8 @@ pub mod windows;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::{Layout, each_call};
-use gameday_spec::schema::{LIMIT_DEFAULT, Scenario, Workload};
+use gameday_loader::layout::{Layout, each_call};
+use gameday_loader::schema::{LIMIT_DEFAULT, Scenario, Workload};
 use models::outcome::Outcome;
 use models::place::RegionId;
 use models::policy::Turn;

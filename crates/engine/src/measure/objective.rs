@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, Workload, split_reference};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, Workload, split_reference};
 use sim_core::metric::{AVAILABILITY, ERROR_RATE};
 use sim_core::{SimDuration, metric};
 

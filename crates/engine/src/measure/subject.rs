@@ -1,6 +1,6 @@
 //! The subjects whose requests are measured: the whole run, a workload, a region or a service.
 
-use gameday_spec::schema::{Expect, Scenario};
+use gameday_loader::schema::{Expect, Scenario};
 
 use super::{Measure, Meter};
 

@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::schema::{During, Scenario};
+use gameday_loader::schema::{During, Scenario};
 use models::outcome::Outcome;
 use models::place::RegionId;
 use models::requests::workload::WorkloadId;

@@ -1,6 +1,6 @@
 //! The error budgets of `monitoring.slos`.
 
-use gameday_spec::schema::Slo;
+use gameday_loader::schema::Slo;
 use models::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{HttpMetrics, Monitoring};
-use gameday_spec::series::{Demand, Source};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{HttpMetrics, Monitoring};
+use gameday_loader::series::{Demand, Source};
 use models::component::Component;
 use models::metric_spec::{Kind, Reading};
 use models::place::Place;

@@ -3,9 +3,9 @@
 //! A service's replica groups are exported together as one Deployment or DaemonSet. StatefulSets, autoscalers and
 //! disruption budgets are exported per group.
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::ControllerKind;
-use gameday_spec::series::{ServiceNames, Source};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::ControllerKind;
+use gameday_loader::series::{ServiceNames, Source};
 use models::cluster::{ReplicaSetObject, WorkloadObject};
 use models::rollout::Rollout;
 use models::scale::{Autoscaler, Reason};

@@ -4,7 +4,7 @@
 //! world, facts ──▶ exporters ──▶ scrape ──▶ prometheus ──▶ alerts ──▶ operator actions
 //! ```
 //!
-//! Only the series that the rules ask for are scraped; [`gameday_spec::series`] has their catalogue. The series of a target
+//! Only the series that the rules ask for are scraped; [`gameday_loader::series`] has their catalogue. The series of a target
 //! that cannot be scraped end until it responds again.
 //!
 //! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
@@ -27,10 +27,10 @@ mod series_registry;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{Monitoring, Scenario};
-use gameday_spec::series::{Demand, Exports};
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{Monitoring, Scenario};
+use gameday_loader::series::{Demand, Exports};
 use models::chaos::{AlertId, Trigger};
 use models::world::{Fact, World};
 use monitoring::alertmanager::Notification;

@@ -2,8 +2,8 @@
 
 use std::cell::OnceCell;
 
-use gameday_spec::schema::{NodePool, Scenario};
-use gameday_spec::series::{Source, node_name};
+use gameday_loader::schema::{NodePool, Scenario};
+use gameday_loader::series::{Source, node_name};
 use models::cluster::NodeObject;
 use models::schedule::Effect;
 

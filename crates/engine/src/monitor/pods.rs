@@ -3,9 +3,9 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{PodContainer, Service};
-use gameday_spec::series::{ServiceNames, Source};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{PodContainer, Service};
+use gameday_loader::series::{ServiceNames, Source};
 use models::cluster::{ContainerObject, ContainerState, PodObject};
 use models::place::Place;
 use models::pod::Phase;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::chaos::FaultId;
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_spec::layout::Layout;
-use gameday_spec::series::{Demand, Source};
+use gameday_loader::layout::Layout;
+use gameday_loader::series::{Demand, Source};
 use models::cluster::ReleaseId;
 use models::rollout::{Phase, Reason};
 use sim_core::Time;

@@ -4,9 +4,9 @@
 //! zero. They are absent while the process cannot be scraped. The series of meshes, ingress proxies and span metrics
 //! are summed over all pods.
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{HttpMetrics, Monitoring};
-use gameday_spec::series::{Demand, ServiceNames, Source};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{HttpMetrics, Monitoring};
+use gameday_loader::series::{Demand, ServiceNames, Source};
 use models::outcome::Outcome;
 use models::requests::meter::{LatencyCounts, MeterKey, RequestMeter, Viewpoint};
 use models::world::World;

@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use gameday_spec::series::{Demand, Output, Part, Source};
+use gameday_loader::series::{Demand, Output, Part, Source};
 use indexmap::IndexSet;
 use monitoring::memo::{Memo, Mixed};
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use gameday_spec::inputs::Inputs;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::Scenario;
+use gameday_loader::inputs::Inputs;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::Scenario;
 use models::world::World;
 use monitoring::promql::Settings;
 use monitoring::watch::Watch;

@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use gameday_spec::series::{Demand, Labeller, Part};
+use gameday_loader::series::{Demand, Labeller, Part};
 use indexmap::IndexMap;
 use monitoring::memo::Mixed;
 

@@ -8,6 +8,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
+
 use super::Object;
 use crate::Reading;
 use crate::system::{ListeningPort, MountedFile, Program, Secret, Variable, Workload};
@@ -252,19 +255,13 @@ fn expand(text: &str, program: &Program, value: fn(&Variable) -> Option<&str>) -
     expanded + rest
 }
 
+/// Decodes base64 as Kubernetes does: it requires padding, and skips line breaks.
+pub(crate) fn base64_bytes(text: &str) -> Option<Vec<u8>> {
+    let config = GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true);
+    GeneralPurpose::new(&base64::alphabet::STANDARD, config).decode(text.replace(['\r', '\n'], "")).ok()
+}
+
 /// Decodes base64; `None` unless the result is text.
 pub(crate) fn base64(text: &str) -> Option<String> {
-    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut bytes = Vec::new();
-    let mut buffer = 0_usize;
-    let mut bits = 0;
-    for byte in text.bytes().filter(|byte| !byte.is_ascii_whitespace() && *byte != b'=') {
-        buffer = ((buffer & 0xff) << 6) | DIGITS.iter().position(|digit| *digit == byte)?;
-        bits += 6;
-        if bits >= 8 {
-            bits -= 8;
-            bytes.push((buffer >> bits) as u8);
-        }
-    }
-    String::from_utf8(bytes).ok()
+    String::from_utf8(base64_bytes(text)?).ok()
 }

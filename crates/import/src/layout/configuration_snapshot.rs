@@ -6,12 +6,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use gameday_files::paths::relative;
+
 use super::destination::Destination;
 use super::paths::{file_name, join, parent, real, shown};
 use super::remedies::Objects;
 use super::{Disk, Imported, Inputs, Request, SkipKind, Unfollowed, gather, interpret};
 use crate::format::CHART;
-use crate::paths::relative;
 use crate::referenced_files::read_bounded;
 use crate::{File, FileSystem, ImportError, Location, Options};
 

@@ -5,13 +5,13 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use gameday_files::paths::canonical;
+use gameday_files::text::decode;
 use sim_core::order::Order;
-use sim_core::text::decode;
 
 use super::paths::{file_name, identity, join, parent, real, shown};
 use crate::FileSystem;
 use crate::image_sources::is_auxiliary;
-use crate::paths::canonical;
 
 /// The largest configuration file, in bytes.
 const FILE_BYTES_MAX: usize = 256 << 20;

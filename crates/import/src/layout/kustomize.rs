@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use gameday_files::paths::mirrored;
+
 use super::disk::DiskError;
 use super::error_redaction::Vocabulary;
 use super::external_tools::{Tool, ToolError};
@@ -19,7 +21,6 @@ use super::source_map::{Rendered, SourceMap};
 use super::temporary_folder::{CopyError, PrivateFolder};
 use super::{Disk, Request, Unfollowed, helm_values_schema};
 use crate::format::{CHART, KUSTOMIZATIONS};
-use crate::paths::mirrored;
 use crate::yaml::{self, Node, write};
 use crate::yaml_outline::{Object, outline};
 

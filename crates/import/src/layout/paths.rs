@@ -3,7 +3,7 @@
 use std::path::{Component, Path};
 
 pub(super) use crate::format::file_name;
-pub(super) use crate::paths::{identity, is_within, join, parent, real, repository_of, shown};
+pub(super) use gameday_files::paths::{identity, is_within, join, parent, real, repository_of, shown};
 
 /// Quotes a path for use as an argument in a POSIX shell command.
 pub(super) fn quoted(path: &Path) -> String {

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use gameday_files::paths::{parent, shown, stays_inside};
 use tempfile::TempDir;
 
 use super::Disk;
-use crate::paths::{parent, shown, stays_inside};
 
 /// Why a temporary copy cannot be made.
 #[derive(Debug, thiserror::Error)]

@@ -1,5 +1,7 @@
 //! Writes the other names under which a service can appear in telemetry.
 
+use percent_encoding::percent_decode_str;
+
 use crate::ron_output::{Entry, element, field, fields, list, text};
 use crate::system::{Program, Workload};
 
@@ -38,19 +40,9 @@ fn traced_names(program: &Program) -> Vec<String> {
             return Some(value.trim().to_owned());
         }
         let mut pairs = value.split(',').filter_map(|pair| pair.split_once('='));
-        pairs.rfind(|(key, _)| key.trim() == "service.name").map(|(_, value)| percent_decoded(value.trim()))
+        pairs
+            .rfind(|(key, _)| key.trim() == "service.name")
+            .map(|(_, value)| percent_decode_str(value.trim()).decode_utf8_lossy().into_owned())
     };
     VARIABLES.into_iter().filter_map(name).collect()
-}
-
-fn percent_decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        match part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
-            Some(byte) => bytes.extend(std::iter::once(byte).chain(part[2..].bytes())),
-            None => bytes.extend(std::iter::once(b'%').chain(part.bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::balance::Locality;
 use models::connection::{BalancingLayer, ClientConnections, HttpProtocol, NameResolution};
 use sim_core::SimDuration;
@@ -138,7 +138,7 @@ fn name_resolution_for_a_headless_grpc_service_is_marked_as_a_guess() {
     let text = manifests(&[&web(""), &api(&format!("clusterIP: None, {GRPC}"))]);
     assert_eq!(upstream(&text, "web").unwrap().resolve, NameResolution::OnReconnect);
     assert!(is_guess(&text, "OnReconnect"), "{text}");
-    assert!(gameday_spec::validate::connection_hazards(&load(&text, &[]).scenario).is_empty());
+    assert!(gameday_loader::validate::connection_hazards(&load(&text, &[]).scenario).is_empty());
 }
 
 #[test]
@@ -184,9 +184,9 @@ fn a_destination_rule_is_imported_or_reported() {
     assert_notes(&text, "spec.sessionAffinity = ClientIP");
     // All requests are multiplexed over one gRPC connection, so the limit of one connection delays no request.
     assert_eq!(verdict(&text), Verdict::Pass);
-    assert_eq!(gameday_spec::validate::blocked_ejections(&scenario).len(), 1);
+    assert_eq!(gameday_loader::validate::blocked_ejections(&scenario).len(), 1);
     let raised = load(&text, &["services.api.outliers.share_max=20%"]);
-    assert!(gameday_spec::validate::blocked_ejections(&raised.scenario).is_empty());
+    assert!(gameday_loader::validate::blocked_ejections(&raised.scenario).is_empty());
 }
 
 #[test]

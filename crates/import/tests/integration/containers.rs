@@ -1,6 +1,6 @@
 //! Tests the import of manifests whose pods have several containers.
 
-use gameday_spec::schema::Service;
+use gameday_loader::schema::Service;
 use models::pod::container::ContainerKind;
 use sim_core::results::Verdict;
 
@@ -19,7 +19,7 @@ fn manifest(name: &str) -> String {
 /// The imported scenario, with the CPU time per request and the request rate replaced.
 fn loaded(manifest: &str, work: &str, rate: &str) -> String {
     let text = try_import(manifest).unwrap().replace(r#"Work("2ms")"#, &format!(r#"Work("{work}")"#));
-    let source = gameday_spec::text::Source::new("imported", text);
+    let source = gameday_loader::text::Source::new("imported", text);
     source.set(&format!("workloads.customers.rate={rate}")).unwrap_or_else(|_| panic!("{rate}")).text().to_owned()
 }
 

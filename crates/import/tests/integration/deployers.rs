@@ -198,6 +198,7 @@ releases: [{?name: web, inherit: [{?template: app}]}]",
 ];
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn a_change_of_an_unknown_key_is_reported_at_every_depth() {
     if !has_tools() {
         return;
@@ -214,6 +215,7 @@ fn a_change_of_an_unknown_key_is_reported_at_every_depth() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_error_in_a_template_names_the_function_and_hides_the_values() {
     if !has_tools() {
         return;
@@ -226,6 +228,7 @@ fn an_error_in_a_template_names_the_function_and_hides_the_values() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_image_of_an_application_replaces_that_of_its_kustomization() {
     if !has_tools() {
         return;
@@ -249,6 +252,7 @@ spec: {source: {path: overlay, kustomize: {images: ['example/web=example/new:2']
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_image_of_a_flux_kustomization_keeps_the_fields_that_it_does_not_set() {
     if !has_tools() {
         return;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use import::paths::Syntax::{Posix, Windows};
-use import::paths::{canonical, identity, relative};
+use gameday_files::paths::Syntax::{Posix, Windows};
+use gameday_files::paths::{canonical, identity, relative};
 
 /// The folder `shop` on a drive and on a network share, in each way that Windows writes it.
 const FOLDERS: [&str; 6] = [
@@ -106,7 +106,7 @@ fn only_the_module_for_paths_calls_canonicalize() {
             pending.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let code = fs::read_to_string(&path).unwrap();
-            assert!(!code.contains("canonicalize"), "{} must use import::paths::canonical", path.display());
+            assert!(!code.contains("canonicalize"), "{} must use gameday_files::paths::canonical", path.display());
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::stateful::{PodManagement, StatefulUpdate, VolumeScope};
 
 use crate::support::incident_scenarios::causes;

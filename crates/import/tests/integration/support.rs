@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 pub(crate) use gameday_test_support::{fixtures, incident_scenarios, simulate};
 use import::{Draft, File, Omission};
 use sim_core::results::Results;

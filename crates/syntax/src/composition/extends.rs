@@ -2,11 +2,12 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use gameday_files::paths::{join, real, shown};
+
 use super::merge::REMOVE;
 use super::{KINDS, Mistake};
 use crate::codes::Code;
 use crate::diagnostic::Diagnostic;
-use crate::paths::{join, real, shown};
 use crate::scan;
 use crate::source::{Origin, Source, WrittenFile, has_ron_extension};
 use crate::suggest::Suggestion;

@@ -2,12 +2,13 @@
 
 use std::io::BufRead;
 
+use gameday_files::dates;
 use serde_json::Value;
 
 use super::samples::{self, Stamp};
 use super::table::{Problem, Table};
 use super::{LoadTest, Malformed, NO_REQUESTS, Request};
-use crate::{Interval, time};
+use crate::Interval;
 
 /// The metric that has one sample for each request, in milliseconds.
 const DURATION: &str = "http_req_duration";
@@ -45,7 +46,7 @@ pub(super) fn points(input: &mut dyn BufRead, malformed: &mut Malformed) -> Resu
 fn request(data: &Value) -> Option<Request> {
     let tag = |name: &str| data["tags"][name].as_str().unwrap_or_default();
     Some(Request {
-        start: time::parse(data["time"].as_str()?)?,
+        start: dates::parse(data["time"].as_str()?)?,
         latency: data["value"].as_f64().filter(|value| *value >= 0.0)? / 1e3,
         is_ok: tag("expected_response").parse().unwrap_or_else(|_| is_expected(tag("status"))),
         is_timeout: tag("error_code").parse() == Ok(TIMEOUT),

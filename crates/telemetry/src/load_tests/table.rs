@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::io::BufRead;
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
-use sim_core::spreadsheet_numbers::{self, Decimal, NotNumber};
+use gameday_files::numbers::{self, Decimal, NotNumber};
+use gameday_files::{CSV_DELIMITERS, dates};
 
 use super::Malformed;
-use crate::time;
 
 /// The columns by which the table of each tool is recognised.
 const TOOLS: [(Tool, &[&str]); 3] = [
@@ -18,7 +18,6 @@ const TOOLS: [(Tool, &[&str]); 3] = [
 /// The columns that show the decimal separator of a file.
 const NUMERIC: [&str; 6] =
     ["timestamp", "elapsed", "metric_value", "Requests/s", "Average Response Time", "Total Average Response Time"];
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The most lines before the header, such as a title or Excel's `sep=,`.
 const TITLE_LINES_MAX: usize = 10;
 /// A smaller number is not a Unix time. It may be a spreadsheet's count of days.
@@ -47,7 +46,7 @@ impl Layout {
         let mut lines = start.lines().take(TITLE_LINES_MAX + 1).enumerate();
         let (title_lines, header, tool) = lines.find_map(|(index, line)| Some((index, line, tool_of(line)?)))?;
         let occurrences = |delimiter: &u8| header.bytes().filter(|byte| byte == delimiter).count();
-        let delimiter = DELIMITERS.into_iter().max_by_key(occurrences)?;
+        let delimiter = CSV_DELIMITERS.into_iter().max_by_key(occurrences)?;
 
         // The last line may be cut off within a number.
         let lines = start.split_inclusive('\n').skip(title_lines);
@@ -57,7 +56,7 @@ impl Layout {
 }
 
 fn tool_of(header: &str) -> Option<Tool> {
-    let cells = || header.split(DELIMITERS.map(char::from)).map(|cell| cell.trim_matches([' ', '"', '\u{feff}']));
+    let cells = || header.split(CSV_DELIMITERS.map(char::from)).map(|cell| cell.trim_matches([' ', '"', '\u{feff}']));
     let has = |name: &&str| cells().any(|cell| cell.eq_ignore_ascii_case(name));
     let (tool, _) = TOOLS.iter().find(|(_, names)| names.iter().all(has))?;
     Some(*tool)
@@ -65,7 +64,7 @@ fn tool_of(header: &str) -> Option<Tool> {
 
 /// The form in which headings are compared. A spreadsheet may write Locust's `95%` as `95,00 %`.
 fn heading(text: &str) -> String {
-    match spreadsheet_numbers::number(text.trim(), Decimal::shown_by(text.trim()).unwrap_or(Decimal::Point)) {
+    match numbers::number(text.trim(), Decimal::shown_by(text.trim()).unwrap_or(Decimal::Point)) {
         Ok((percent, "%")) => format!("{percent}%"),
         _ => text.trim().to_lowercase(),
     }
@@ -194,7 +193,7 @@ impl<'a> Row<'a> {
             return Ok(plain as f64);
         }
 
-        match spreadsheet_numbers::number(&text, self.decimal) {
+        match numbers::number(&text, self.decimal) {
             Ok((number, "")) if number >= 0.0 => Ok(number),
             Err(NotNumber::Ambiguous) => Err(Problem::Fatal(format!(
                 "`{column}` is {text:?}, which may have a decimal or a thousands separator; save the file without \
@@ -211,7 +210,7 @@ impl<'a> Row<'a> {
         }
 
         let text = self.text(column);
-        let readings = [Decimal::Point, Decimal::Comma].map(|decimal| spreadsheet_numbers::number(&text, decimal));
+        let readings = [Decimal::Point, Decimal::Comma].map(|decimal| numbers::number(&text, decimal));
         match readings {
             [Ok((a, "")), Ok((b, ""))] if a.min(b).fract() > 0.0 => Ok(a.max(b)),
             _ => self.number(column),
@@ -228,8 +227,8 @@ impl<'a> Row<'a> {
 
     /// A time in seconds since 1970.
     pub(super) fn time(&self, column: &str) -> Result<f64, Problem> {
-        let date = time::parse_date(&self.text(column));
-        let time = date.or_else(|| time::from_epoch(self.number(column).ok()?));
+        let date = dates::parse_date(&self.text(column));
+        let time = date.or_else(|| dates::from_epoch(self.number(column).ok()?));
         time.filter(|seconds| *seconds >= UNIX_TIME_MIN)
             .ok_or_else(|| Self::expected(column, "a Unix time or a time such as 2026-01-31 09:00:00"))
     }
@@ -252,7 +251,7 @@ impl<'a> Row<'a> {
 fn text(cell: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(cell) {
         Ok(text) => text.trim().into(),
-        Err(_) => sim_core::text::decode(cell.to_vec()).unwrap_or_default().trim().to_owned().into(),
+        Err(_) => gameday_files::text::decode(cell.to_vec()).unwrap_or_default().trim().to_owned().into(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::io::{self, Cursor, Read};
 
 use flate2::read::MultiGzDecoder;
-use sim_core::text::{decode, is_utf16};
+use gameday_files::text::{decode, is_utf16};
 
 use super::SNIFFED_BYTES;
 

@@ -1,10 +1,10 @@
 //! Reads named fields: the keys of a JSON line, `name=value` in a text line, and the variables of a log format.
 
+use gameday_files::dates;
 use serde_json::Value;
 
 use super::backend_names::Candidate;
 use super::record::{self, Duration, Format, Parsed, Record};
-use crate::time;
 
 /// The meaning of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,8 +175,8 @@ impl<'a> Fields<'a> {
 
     fn time(&self, role: Role) -> Option<f64> {
         match self.0[role as usize]?.1 {
-            Scalar::Text(text) => time::parse(text),
-            Scalar::Number(number) => time::from_epoch(number),
+            Scalar::Text(text) => dates::parse(text),
+            Scalar::Number(number) => dates::from_epoch(number),
         }
     }
 

@@ -1,11 +1,12 @@
 //! Parses the default text formats of nginx, Apache, ingress-nginx, Traefik, Envoy, Istio, HAProxy and AWS's load
 //! balancers.
 
+use gameday_files::dates;
+
 use super::backend_names::Candidate;
 use super::fields::Fields;
 use super::record::{self, Column, Duration, Format, Parsed, Record};
 use super::tokeniser::{self, Enclosure, Token};
-use crate::time;
 
 pub(super) fn parse(line: &str) -> Option<Parsed<'_>> {
     let mut tokens = [Token::default(); 48];
@@ -36,7 +37,7 @@ pub(super) fn parse(line: &str) -> Option<Parsed<'_>> {
 }
 
 fn bracketed_time(text: &str) -> Option<f64> {
-    time::parse_date(text).or_else(|| time::parse(text).filter(|time| *time > 1e8))
+    dates::parse_date(text).or_else(|| dates::parse(text).filter(|time| *time > 1e8))
 }
 
 fn is_request(token: &Token<'_>) -> bool {
@@ -211,7 +212,7 @@ fn load_balancer<'a>(tokens: &[Token<'a>]) -> Option<Parsed<'a>> {
     else {
         return None;
     };
-    let time = time::parse_date(time.text)?;
+    let time = dates::parse_date(time.text)?;
     let [Ok(receive), Ok(target), Ok(respond)] = [receive, target, respond].map(|time| time.text.parse::<f64>()) else {
         return None;
     };
@@ -238,7 +239,7 @@ fn load_balancer<'a>(tokens: &[Token<'a>]) -> Option<Parsed<'a>> {
     record.timing.upstream = Duration::new(target, name_of_time, Some(1.0));
     record.timing.total = Duration::new(receive + target + respond, "the processing times", Some(1.0));
     // If the target did not respond, the processing times are -1, so use the time since the request was created.
-    let since_creation = || Duration::new(time - time::parse_date(field(8))?, "request_creation_time", Some(1.0));
+    let since_creation = || Duration::new(time - dates::parse_date(field(8))?, "request_creation_time", Some(1.0));
     record.timing.total = record.timing.total.filter(|_| target >= 0.0).or_else(since_creation);
     record.timing.is_start = !is_alb;
     record.backends[0] = (Candidate::Compound, field(3).split('/').nth(1).unwrap_or_default());

@@ -1,6 +1,6 @@
 //! Splits a line of text into fields, and removes the prefixes that container tools add.
 
-use crate::time;
+use gameday_files::dates;
 
 /// What encloses a field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -106,6 +106,6 @@ pub(super) fn after_timestamp(line: &str) -> Option<&str> {
         return None;
     }
     let (stamp, rest) = line.split_once(' ')?;
-    time::parse_date(stamp)?;
+    dates::parse_date(stamp)?;
     Some(["stdout F ", "stderr F "].iter().find_map(|tag| rest.strip_prefix(tag)).unwrap_or(rest))
 }

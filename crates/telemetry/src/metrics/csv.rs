@@ -4,21 +4,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_files::CSV_DELIMITERS;
+
 use super::classify::{self, Class, Unused};
 use super::interval_amounts::Series;
 use super::known_families::Role;
 use super::labels::{HINT, Labels, is_in};
+use super::row_times::RowTimes;
 use super::store::Name;
 use super::{File, exposition};
 
-const SEPARATORS: [char; 3] = [',', ';', '\t'];
 /// Column headings that identify a CSV file as an access log rather than a Grafana export.
 const LOG_COLUMNS: &str = "method path url uri status line message msg level request";
 
 /// Whether a line is the header of an export, or the `sep=,` that precedes it in an export for Excel.
 pub(crate) fn is_csv_header(text: &str) -> bool {
     let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-    Table::new(text).is_some() || text.strip_prefix("sep=").is_some_and(|rest| matches!(rest, "," | ";" | "\t" | ""))
+    Table::new(text).is_some()
+        || text.strip_prefix("sep=").is_some_and(|rest| matches!(rest, "," | ";" | "\t" | "|" | ""))
 }
 
 /// The columns of an export.
@@ -30,12 +33,13 @@ pub(super) struct Table {
     /// The column headings other than `Time`. `None` for Grafana's older layout, `Series;Time;Value`.
     headings: Option<Vec<String>>,
     columns: BTreeMap<(String, usize), Column>,
-    has_local_times: bool,
+    times: RowTimes,
 }
 
 #[derive(Debug, Default)]
 struct Column {
-    series: Series,
+    /// Each value with the index of its row.
+    values: Vec<(usize, f64)>,
     unit: Unit,
 }
 
@@ -52,7 +56,7 @@ enum Unit {
 impl Table {
     /// Creates an empty table from a header line. `None` if the line is not the header of a Grafana export.
     pub(super) fn new(header: &str) -> Option<Self> {
-        SEPARATORS.into_iter().find_map(|separator| {
+        CSV_DELIMITERS.map(char::from).into_iter().find_map(|separator| {
             let mut fields = fields(header, separator);
             // Some exports end every line with a separator.
             while fields.pop_if(|field| field.is_empty()).is_some() {}
@@ -61,7 +65,7 @@ impl Table {
             fields.remove(time);
             let is_valid = !fields.is_empty() && !lower.iter().any(|heading| is_in(LOG_COLUMNS, heading));
             let headings = (lower != ["series", "time", "value"]).then_some(fields);
-            is_valid.then(|| Self { separator, time, headings, columns: BTreeMap::new(), has_local_times: false })
+            is_valid.then(|| Self { separator, time, headings, columns: BTreeMap::new(), times: RowTimes::default() })
         })
     }
 
@@ -79,9 +83,7 @@ impl Table {
             (None, [heading, cell]) => (std::slice::from_ref(heading), std::slice::from_ref(cell)),
             _ => return false,
         };
-        // Reject times below 1e8, which may be a spreadsheet's day numbers rather than Unix timestamps.
-        let Some(seconds) = crate::time::parse(&time).filter(|seconds| *seconds >= 1e8) else { return false };
-        self.has_local_times |= time.contains(':') && !time.get(11..).unwrap_or_default().contains(['Z', '+', '-']);
+        let Some(row) = self.times.add(&time) else { return false };
         let mut has_number = false;
         let mut is_empty = true;
         for (index, (heading, cell)) in headings.iter().zip(cells).enumerate() {
@@ -89,7 +91,7 @@ impl Table {
             match value(cell, self.separator) {
                 Some((value, unit)) => {
                     has_number = true;
-                    column.series.points.push((seconds, value));
+                    column.values.push((row, value));
                     column.unit = if unit == Unit::Plain { column.unit } else { unit };
                 }
                 None => is_empty &= cell.is_empty() || is_in("null undefined NaN -", cell),
@@ -100,9 +102,7 @@ impl Table {
 
     /// Moves the columns into the file's store.
     pub(super) fn finish(self, file: &mut File, warnings: &mut BTreeSet<String>) {
-        if self.has_local_times {
-            warnings.insert(format!("the times in {} have no time zone, so they are read as UTC", file.name));
-        }
+        let times = self.times.finish(&file.name, warnings);
         let is_served = |heading: &str| parse_heading(heading).1.outcome().is_some_and(|outcome| !outcome.is_failure);
         let has_successes = self.columns.keys().any(|(heading, _)| is_served(heading));
         let mut seen = BTreeSet::new();
@@ -112,10 +112,12 @@ impl Table {
             if !seen.insert(heading) {
                 labels.set("__column__", &index.to_string());
             }
+            let points = column.values.iter().filter_map(|&(row, value)| Some((times[row]?, value))).collect();
+            let series = Series { points, ..Series::default() };
             match column_class(file, &name, &mut labels, has_successes, &shown)
                 .map(|class| with_unit(class, column.unit))
             {
-                Some(Some(class)) => file.store.add(&class, labels, column.series, &file.name),
+                Some(Some(class)) => file.store.add(&class, labels, series, &file.name),
                 Some(None) => file.store.reject(&shown, Unused::Unrelated),
                 None => {}
             }

@@ -19,6 +19,7 @@ mod labels;
 mod latency;
 mod latency_distribution;
 mod prometheus_api;
+mod row_times;
 mod service_names;
 mod stats;
 mod store;

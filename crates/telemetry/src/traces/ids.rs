@@ -1,5 +1,7 @@
 //! Decodes trace and span IDs, which are hexadecimal, or base64 in the JSON that protobuf libraries write.
 
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use sim_core::rng::{hash_name, hash_words};
 
 use super::Link;
@@ -38,22 +40,9 @@ fn hexadecimal(digits: &[u8]) -> Option<u128> {
 
 /// Decodes an ID of 8 or 16 bytes from standard or URL-safe base64.
 fn base64(text: &str) -> Option<u128> {
-    let digits = text.trim_end_matches('=').as_bytes();
-    let spare_bits = match digits.len() {
-        11 => 2,
-        22 => 4,
-        _ => return None,
-    };
-    digits.iter().enumerate().try_fold(0, |value, (index, digit)| {
-        let bits = match digit {
-            b'A'..=b'Z' => digit - b'A',
-            b'a'..=b'z' => digit - b'a' + 26,
-            b'0'..=b'9' => digit - b'0' + 52,
-            b'+' | b'-' => 62,
-            b'/' | b'_' => 63,
-            _ => return None,
-        };
-        let unused = if index + 1 == digits.len() { spare_bits } else { 0 };
-        Some(value << (6 - unused) | u128::from(bits >> unused))
-    })
+    let mut bytes = [0; 18];
+    let digits = text.trim_end_matches('=');
+    let length =
+        [STANDARD_NO_PAD, URL_SAFE_NO_PAD].iter().find_map(|engine| engine.decode_slice(digits, &mut bytes).ok())?;
+    matches!(length, 8 | 16).then(|| bytes[..length].iter().fold(0, |value, byte| value << 8 | u128::from(*byte)))
 }

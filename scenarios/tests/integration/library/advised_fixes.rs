@@ -4,8 +4,8 @@
 //! Not covered: the ranking of changes (tests/system/advise.rs), and the fixes that the documentation says `advise`
 //! cannot find.
 
-use gameday_spec::schema::Scenario;
-use gameday_spec::text::Source;
+use gameday_loader::schema::Scenario;
+use gameday_loader::text::Source;
 
 use super::result_helpers::value;
 use crate::support;
@@ -136,34 +136,26 @@ fn assert_offered(fixes: &[KnownFix]) {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn advise_proposes_the_known_control_plane_and_store_fixes() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     assert_offered(CONTROL);
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn advise_proposes_the_known_call_policy_fixes() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     assert_offered(RESILIENCE);
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn advise_proposes_the_known_fixes_for_data_problems() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     assert_offered(DATA);
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn advise_proposes_the_known_model_serving_and_release_fixes() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     assert_offered(MODELS_AND_DELIVERY);
 }
 

@@ -16,11 +16,8 @@ fn first_page(name: &str, more: &[&str]) -> Option<(String, f64)> {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn an_error_ratio_alert_misses_requests_that_never_arrive() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let first_page = |more: &[&str]| first_page("alerts-that-sleep", more);
     assert_eq!(first_page(&[]), None);
     assert_eq!(first_page(&["faults[0].what=DnsFailure()"]), None);
@@ -30,11 +27,8 @@ fn an_error_ratio_alert_misses_requests_that_never_arrive() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let page_delays = |more: &[&str]| {
         let incidents = support::run("burn-rates", more).troubles;
         let after = |incident: &sim_core::results::DegradedPeriod| match &incident.notice {
@@ -52,10 +46,8 @@ fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn an_overloaded_collector_drops_traces_of_failed_requests() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let left = |more: &[&str]| {
         let results = support::run("no-trace-of-it", more);
         let metric = |of: &str, name: &str| results.figure("telemetry", of, name).map_or(0.0, |metric| metric.value);
@@ -75,10 +67,8 @@ fn an_overloaded_collector_drops_traces_of_failed_requests() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn alertmanager_configuration_decides_the_number_of_pages_for_a_lost_zone() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let messages = |file: &str| {
         let results = support::run("noisy-pager", &[&format!("monitoring.alertmanager=data/alerts/{file}.yaml")]);
         results.figure("pager", "", "messages").expect("there is a pager").value
@@ -105,11 +95,8 @@ fn times_fired(name: &str, alert: &str, more: &[&str]) -> f64 {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn an_instance_that_cannot_be_scraped_is_reported_down() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     // Each fault stops Prometheus from scraping one zone's servers, by losing, pausing or partitioning them.
     for fault in ["LoseZone()", "Pause()", "Partition()"] {
         let fault = format!("faults[0].what={fault}");

@@ -33,10 +33,8 @@ fn assert_dependencies_are_healthy(results: &Results) {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = black_friday(&[]);
     let [desired, ready] = ["desired", "ready"].map(|column| points(&results, "replicas", "shop", column));
     for replicas in [&desired, &ready] {
@@ -63,10 +61,8 @@ fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn the_surge_saturates_a_fixed_fleet_but_not_its_dependencies() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = black_friday(&[FIXED]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
     assert_between(mean_between(&cpu, 0.0, 300.0), 47.0, 53.0);
@@ -94,10 +90,8 @@ fn longer_queues_reduce_goodput_and_retries_do_not_raise_it() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let fleet = if OPTIMISED { "services.shop.replicas=1000" } else { "services.shop.replicas=100" };
     let results = black_friday(&[FIXED, fleet, "duration=20min"]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
@@ -147,11 +141,8 @@ fn goodput_stays_near_capacity_under_100x_traffic_only_with_short_queues() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn predictive_and_scheduled_scaling_are_ready_for_the_surge() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let late = opening(&hundredfold(&[]));
     let predicted = r#"services.shop.autoscaler=Predictive(min: 10, max: 100, per_replica: "3.5/s", load: Workload("crowd"), horizon: "75s", season: "15min", step: "15s", history: (file: "data/black-friday-last-year.csv", scale: "10%"))"#;
     let predicted = hundredfold(&[predicted]);
@@ -168,11 +159,8 @@ fn predictive_and_scheduled_scaling_are_ready_for_the_surge() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "seven million requests take minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn the_full_size_100x_scenario_has_the_expected_goodput() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = support::run("black-friday-100x", &[]);
     assert_eq!(results.requests, 7_479_495);
     assert_between(value(&results, "crowd", "ok"), 1_480_000.0, 1_520_000.0);

@@ -43,10 +43,8 @@ fn a_retry_budget_ends_a_retry_storm() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_concurrency_limit_protects_a_slow_database() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |more: &[&str]| {
         let results = support::run("slow-dependency", more);
         (value(&results, "visitors", "good_share"), value(&results, "visitors", "degraded_share"))
@@ -91,22 +89,16 @@ fn load_shedding_and_priorities_raise_goodput_in_an_overload() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn hedging_hides_a_slow_server() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let p99 = |more: &[&str]| value(&support::run("tail-hedging", more), "readers", "latency.p99");
     assert_between(p99(&[]), 30.0, 37.0);
     assert_between(p99(&["services.pages.endpoints.show[0].policies=[]"]), 880.0, 960.0);
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn removing_the_bulkhead_breaker_or_retry_from_a_policy_stack_lowers_the_good_request_rate() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |more: &[&str]| support::run("resilience-stack", more);
     let served = |results: &Results| ["buyers", "visitors"].map(|workload| value(results, workload, "good_share"));
     let layers = [

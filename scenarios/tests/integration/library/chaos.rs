@@ -93,11 +93,8 @@ fn short_timeouts_turn_injected_latency_into_failures() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "takes minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn a_canary_rolls_back_a_bad_release_during_a_game_day() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |experiment: &[&str]| support::run("gameday", &[&["duration=15min"], experiment].concat());
     let results = run(&[]);
     // The release starts when the autoscaler has passed 800 replicas.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Seed, Sim, Time};
@@ -12,11 +12,8 @@ use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn an_exhausted_pool_blocks_unrelated_requests() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let served = |more: &[&str]| {
         let results = support::run("pool-exhaustion", more);
         for incident in &results.troubles {
@@ -86,11 +83,8 @@ fn a_new_server_gets_no_requests_until_pooled_connections_expire() {
 /// Pools, servers and balancers agree on the open connections throughout all faults and releases, and traffic recovers
 /// afterwards.
 #[test]
+#[ignore = "long suite: scenarios"]
 fn pools_servers_and_balancers_track_the_same_open_connections_during_faults_and_releases() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let disruptions = r#"faults: [
         (what: Crash, target: (service: "database", count: 1), when: At("1min")),
         (what: Crash, target: (service: "shop", count: 1), when: At("2min")),

@@ -18,11 +18,8 @@ fn failed(results: &Results, workloads: &[&str]) -> f64 {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_store_tolerates_the_loss_of_its_leader_and_slow_disks() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &[&str]| support::run("raft-kv", experiment);
     let all_failed = |results: &Results| failed(results, &["lookers", "buyers"]);
     let results = run(&[]);
@@ -78,11 +75,8 @@ fn a_minority_partition_serves_stale_reads_but_no_linearizable_ones() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_leader_election_takes_about_as_long_as_the_shortest_election_timeout_of_any_follower() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &[&str]| {
         let results = support::run("raft-elections", experiment);
         assert_eq!(value(&results, "config", "leader_changes"), 119.0);
@@ -98,11 +92,8 @@ fn a_leader_election_takes_about_as_long_as_the_shortest_election_timeout_of_any
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_rolling_restart_transfers_leadership_without_downtime() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &[&str]| {
         let results = support::run("rolling-members", experiment);
         assert_eq!(value(&results, "config", "violations"), 0.0);
@@ -128,11 +119,8 @@ fn a_rolling_restart_transfers_leadership_without_downtime() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_member_that_lost_its_disk_is_down_until_it_is_replaced() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &[&str]| support::run("lost-disk", experiment);
     let all_failed = |results: &Results| failed(results, &["readers", "writers"]);
     let results = run(&[]);

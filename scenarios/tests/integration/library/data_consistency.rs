@@ -4,10 +4,8 @@ use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn lagging_replicas_return_stale_reads() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |more: &[&str]| {
         let results = support::run("replica-lag", more);
         (value(&results, "profiles", "stale"), value(&results, "", "failed"))
@@ -36,10 +34,8 @@ fn a_failover_loses_unreplicated_writes() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn more_shards_do_not_relieve_a_hot_key() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let failed = |more: &[&str]| value(&support::run("hot-key", more), "fans", "failed");
     let hot = failed(&[]);
     assert_between(hot, 40_000.0, 44_000.0);
@@ -49,10 +45,8 @@ fn more_shards_do_not_relieve_a_hot_key() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn partitioned_active_regions_lose_conflicting_writes() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let lost = |more: &[&str]| value(&support::run("active-active", more), "baskets", "lost");
     assert_between(lost(&[]), 4_800.0, 5_400.0);
     assert!(lost(&["faults=[]"]) < 60.0);
@@ -60,10 +54,8 @@ fn partitioned_active_regions_lose_conflicting_writes() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn data_loss_from_disk_failures_matches_theory() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let destroyed = |overrides: &[&str]| value(&support::run("durability", overrides), "archive", "destroyed") / 1e6;
     // Theory predicts that 8.4 of 100 shards are lost per year. The standard error over twenty years is 0.6.
     assert_between(destroyed(&["replications=20"]), 6.5, 10.3);
@@ -72,10 +64,8 @@ fn data_loss_from_disk_failures_matches_theory() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn backups_recover_from_a_deletion_and_replicas_do_not() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |more: &[&str]| {
         let results = support::run("restore-drill", more);
         let [lost, rpo, rto] = ["lost", "rpo.mean", "rto.mean"].map(|metric| value(&results, "orders", metric));
@@ -97,11 +87,8 @@ fn backups_recover_from_a_deletion_and_replicas_do_not() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "ten million requests take minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn splitting_the_newest_shard_prevents_its_overload() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |more: &[&str]| support::run("ten-million-users", more);
     let results = run(&[]);
     assert!(value(&results, "", "failed") < 1_000.0);

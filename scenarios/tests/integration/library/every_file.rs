@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use gameday_spec::schema::{Probes, Service};
+use gameday_loader::schema::{Probes, Service};
 use models::world::{Fact, World};
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;

@@ -61,11 +61,8 @@ fn the_cluster_recovers_from_four_faults_without_failed_requests() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &str| support::run("tight-liveness", &[experiment]);
     for seed in ["seed=1", "seed=2", "seed=3"] {
         let results = run(seed);
@@ -100,11 +97,8 @@ fn strict_liveness_probe_keeps_restarting_pods_after_a_traffic_spike() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &[&str]| support::run("zone-outage", &[&["duration=23min"], experiment].concat());
     let results = run(&[]);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
@@ -129,11 +123,8 @@ fn the_pods_of_a_lost_zone_are_replaced_in_the_other_zones() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "30 million events take long without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn a_lost_zone_causes_overload_without_enough_headroom() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let failed = |experiment: &[&str]| value(&support::run("zone-outage", experiment), "customers", "failed");
     let small = "services.shop.replicas=18";
     assert!(failed(&[small]) > 500_000.0);
@@ -158,10 +149,8 @@ fn regions(experiment: &[&str]) -> Results {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn region_failover_succeeds_if_the_next_region_has_headroom() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = regions(&[]);
     let share_failed = |results: &Results| 1.0 - value(results, "", "ok_share") / 100.0;
     assert!(share_failed(&results) < 1e-4);
@@ -187,11 +176,8 @@ fn region_failover_succeeds_if_the_next_region_has_headroom() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "60 million events take long without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn headroom_and_autoscaling_help_a_failover_but_longer_queues_do_not() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let failed = |experiment: &str| value(&regions(&["faults[0].target.region=us-east", experiment]), "", "failed");
     assert!(failed("services.shop.groups[1].replicas=45") < 2_000.0);
     let scaled = failed(r#"services.shop.groups[1].autoscaler=Hpa(min: 30, max: 80, cpu: "70%")"#);
@@ -258,10 +244,8 @@ fn losing_the_control_plane_quorum_stops_the_autoscaler() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn stale_dns_records_keep_requests_succeeding_for_twenty_minutes_of_an_api_server_overload() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |experiment: &[&str]| support::run("api-overload", experiment);
     let failed = |experiment: &[&str]| 100.0 - value(&run(experiment), "customers", "ok_share");
     let results = run(&[]);

@@ -4,11 +4,8 @@ use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "a day of 170,000 answers takes a minute without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn an_llm_needs_two_gpus_to_keep_p99_time_to_first_token_below_1s_over_a_day() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let first_token = |gpus: u32| {
         let replicas = format!("services.chat.replicas={gpus}");
         let nodes = format!("nodes.gpus.count={gpus}");

@@ -5,11 +5,8 @@ use super::result_helpers::{assert_between, value};
 use crate::support;
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "hundreds of runs take minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn peeking_at_an_ab_test_raises_false_positives() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let promoted = |more: &[&str]| value(&support::run("ab-test", more), "shop v2", "promoted");
     assert_between(promoted(&[]), 0.75, 0.88);
     let no_gain = "releases[0].version.latency=1";
@@ -24,12 +21,8 @@ fn peeking_at_an_ab_test_raises_false_positives() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn an_ab_test_keeps_a_low_false_positive_rate_when_queueing_correlates_latencies() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     // Run an A/A test: both versions are identical and 70% utilised, so any winner is a false positive. For comparison,
     // a significance test that wrongly treats requests as independent finds a winner in 17 of 40 runs.
     let found = support::run(
@@ -75,10 +68,8 @@ fn an_ensemble_of_correlated_models_gains_little_accuracy() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_model_cascade_keeps_accuracy_with_fewer_large_replicas() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |to: &str, large: u32| {
         let more = [
             format!("workloads.people.to=router/{to}"),

@@ -20,11 +20,8 @@ fn run_with_action(action: &str, more: &str) -> Results {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_slower_operator_response_fails_more_requests() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let results = run(&[]);
     assert_between(failed(&results), 19.0, 23.0);
     let ready = points(&results, "replicas", "shop", "ready");
@@ -56,11 +53,8 @@ fn requests_admitted_by_a_throttle_have_low_latency() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn settings_changed_by_an_operator_take_effect_during_the_run() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     // Once an operator has enabled an autoscaler, it overrides any later manual scaling.
     let set = r#"Set(values: ["services.shop.autoscaler=Hpa(min: 20, max: 150, cpu: \"70%\")"])"#;
     assert_between(failed(&run_with_action(set, "")), 7.0, 12.0);

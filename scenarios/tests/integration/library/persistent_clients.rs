@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::world::World;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
@@ -13,10 +13,8 @@ use super::result_helpers::{assert_between, at, points, value};
 use crate::support;
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_reconnect_storm_overloads_login_unless_clients_back_off() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |experiment: &[&str]| support::run("reconnect-storm", experiment);
     let connected = |results: &Results, time| at(&points(results, "connected", "phones", "connected"), time);
     let storm = run(&[]);

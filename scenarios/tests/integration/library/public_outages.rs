@@ -1,8 +1,8 @@
 //! Tests that the scenario of each public outage follows the published timeline and root cause, and that its documented
 //! fix works.
 
-use gameday_experiments::task::{Attempt, SEEDS};
-use gameday_spec::{Loaded, outages};
+use gameday_loader::{Loaded, outages};
+use gameday_studies::task::{Attempt, SEEDS};
 use sim_core::results::{Results, Verdict};
 
 use super::result_helpers::{assert_between, at, points, share_ok, value};
@@ -29,10 +29,8 @@ fn every_outage_file_is_built_in_and_defines_a_task_with_its_name() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn each_outage_follows_its_published_timeline_and_counts_as_unsolved_without_a_fix() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     for name in outages::names() {
         let attempt = Attempt::new(load(name, &[]), name).unwrap();
         for seed in SEEDS {
@@ -49,10 +47,8 @@ fn each_outage_follows_its_published_timeline_and_counts_as_unsolved_without_a_f
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn the_documented_fix_solves_each_outage() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     for name in outages::names() {
         let (_, set) = outages::remedy(&load(name, &[]).text).expect("it names a change");
         let set: Vec<&str> = set.iter().map(String::as_str).collect();
@@ -65,10 +61,8 @@ fn the_documented_fix_solves_each_outage() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn each_outage_needs_its_trigger_to_start_and_an_operator_to_end() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     for (name, no_trigger, no_fix) in [
         ("dynamodb-2015", "faults=[]", "actions=[]"),
         ("github-2018", "faults[0].lasts=20s", "actions=[]"),
@@ -88,11 +82,8 @@ fn each_outage_needs_its_trigger_to_start_and_an_operator_to_end() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn each_outage_has_the_expected_root_cause() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     for (name, why) in [
         ("dynamodb-2015", "overload at metadata < cold cache at membership"),
         ("cloudflare-2019", "overload at edge < slow server at edge"),

@@ -58,10 +58,8 @@ fn load_aware_and_weighted_balancers_send_less_to_a_slow_server_than_round_robin
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let failed = |experiment: &str| {
         let results = support::run("cold-cache", &[experiment]);
         (value(&results, "readers", "failed"), value(&results, "pages", "hit_ratio"))
@@ -89,11 +87,8 @@ fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_retry_storm_outlasts_its_cause_unless_clients_back_off() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
     // Expect a low mean success rate, because most runs collapse into a retry storm: 35 of 50 here, and 15 of 20 in the
     // published simulation that this scenario reproduces.
@@ -128,11 +123,8 @@ fn first_replication_shows_the_retry_storm_that_the_scenario_describes() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn fan_out_amplifies_tail_latency() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let results = support::run("fan-out", &[]);
     let slow = |workload: &str| {
         let found = results.distributions.iter().find(|found| found.kind == "workload" && found.subject == workload);
@@ -154,10 +146,8 @@ fn fan_out_amplifies_tail_latency() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn requests_from_india_survive_any_single_failure_with_higher_latency() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
     // The expected values are the mean and p99 latency of reads and then of writes, in ms, as the scenario's comment
     // states them.
@@ -181,11 +171,8 @@ fn requests_from_india_survive_any_single_failure_with_higher_latency() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_saturated_region_does_not_affect_the_others() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let peak = |experiment| {
         let from = "workloads.visitors.arrivals.from=45h40min";
         support::run("worldcup98", &[from, "duration=3min", "warm_up=1min", "sample_every=10s", experiment])
@@ -216,11 +203,8 @@ fn a_saturated_region_does_not_affect_the_others() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "45 million requests take minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn replaying_the_1998_world_cup_traffic_fails_requests_only_at_the_peak() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = support::run("worldcup98", &[]);
     assert_eq!(results.requests, 45_548_487);
     // No request is rejected before 21:26 or after 21:52. The run begins at 15:57.

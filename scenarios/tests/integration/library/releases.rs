@@ -101,11 +101,8 @@ fn a_breaking_migration_makes_a_rollback_fail_requests() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn canary_analysis_detects_a_bad_release_before_the_on_call_operator() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |more: &[&str]| support::run("friday-deploy", more);
     let canary = r#"services.shop.rollout=Canary(steps: [SetWeight(10), Analysis(checks: [ErrorRate(max: "2%")], interval: "2min", count: 2)])"#;
     let rolling = run(&[]);

@@ -6,11 +6,8 @@ use super::result_helpers::{assert_between, at, mean_between, peak, points, rows
 use crate::support;
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn cpu_usage_during_start_up_misleads_the_autoscaler() {
-    if support::skip_long("scenarios") {
-        return;
-    }
-
     let run = |experiment: &str| support::run("slow-start-hpa", &[experiment]);
     let desired = |results: &Results| points(results, "replicas", "shop", "desired");
     let results = run("seed=1");
@@ -58,10 +55,8 @@ fn predictive(until: Option<&str>) -> String {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_predictive_autoscaler_with_history_handles_a_spike_that_the_hpa_misses() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let part = ["workloads.visitors.arrivals.from=37h30min", "duration=100min", "sample_every=1min", "replications=6"];
     let failed = |autoscaler: &str| {
         let results = world_cup(autoscaler, &part);
@@ -77,11 +72,8 @@ fn a_predictive_autoscaler_with_history_handles_a_spike_that_the_hpa_misses() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "a day of seven million requests takes minutes without optimisation")]
+#[ignore = "long suite: scenarios"]
 fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let results = world_cup(HPA, &[]);
     assert_eq!(results.requests, 7_520_765);
     assert_between(value(&results, "site", "replica_hours"), 330.0, 345.0);
@@ -101,10 +93,8 @@ fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_sold_out_machine_type_blocks_scaling_without_another_node_pool() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let run = |experiment: &[&str]| {
         let results = support::run("sold-out", experiment);
         (100.0 - value(&results, "crowd", "good_share"), value(&results, "", "cost"), results)

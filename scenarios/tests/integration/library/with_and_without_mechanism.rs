@@ -23,11 +23,8 @@ const MECHANISMS: [(&str, &[&str]); 12] = [
 ];
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn each_scenario_passes_its_checks_and_fails_one_when_the_feature_that_it_shows_is_disabled() {
-    if crate::support::skip_long("scenarios") {
-        return;
-    }
-
     for (name, switches) in MECHANISMS {
         let checks = run(name, &[]).checks;
         assert!(!checks.is_empty() && checks.iter().all(|check| check.verdict == Verdict::Pass), "{name}: {checks:?}");
@@ -113,9 +110,9 @@ fn lead_time_of_a_change_that_needed_a_fix_is_measured_once_from_its_first_push(
 
 #[test]
 fn a_resilience_score_comparison_is_inconclusive_if_the_variant_has_no_score() {
-    use gameday_experiments::study::gate::{self, Change, Observed};
+    use gameday_studies::study::gate::{self, Change, Observed};
     let side =
-        |score| Observed::new(vec![gameday_experiments::scorecard::check("65%".parse().unwrap(), score)], Vec::new());
+        |score| Observed::new(vec![gameday_studies::scorecard::check("65%".parse().unwrap(), score)], Vec::new());
     for baseline in [Some(90.0), Some(10.0), None] {
         assert_eq!(gate::checks(&side(baseline), &side(None))[0].change, Change::Inconclusive, "{baseline:?}");
     }
@@ -125,7 +122,7 @@ fn a_resilience_score_comparison_is_inconclusive_if_the_variant_has_no_score() {
 fn a_run_warns_about_ignored_balancer_weights_and_unmodelled_shard_sizes() {
     let warns = |name: &str, overrides: &[&str], text: &str| {
         let loaded = crate::support::load(name, overrides);
-        let caveats = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let caveats = gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs);
         let checked =
             gameday_analysis::warnings(name, &Vec::from_iter(overrides.iter().map(|setting| setting.to_string())))
                 .unwrap();

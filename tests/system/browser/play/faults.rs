@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gameday_experiments::play::Session;
+use gameday_play::Session;
 use serde_json::{Value, json};
 
 use super::{act, apply};
@@ -51,7 +51,7 @@ fn every_kind_of_fault_is_offered_and_accepted_somewhere() {
         }
     }
 
-    let kinds = gameday_spec::catalog::choices().into_iter().filter(|choice| choice.family == "faults");
+    let kinds = gameday_loader::catalog::choices().into_iter().filter(|choice| choice.family == "faults");
     let missing: Vec<String> = kinds.map(|choice| choice.name).filter(|name| !accepted.contains(name)).collect();
     assert_eq!(missing, [""; 0]);
 }

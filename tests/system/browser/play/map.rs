@@ -43,6 +43,7 @@ fn assert_jumped_to(browser: &Browser, service: &str) {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn the_map_fits_zooms_and_pans() {
     let Some(browser) = Browser::start() else { return };
     let _server = open(&browser, "forty", FORTY, 150);
@@ -98,6 +99,7 @@ fn the_map_fits_zooms_and_pans() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn fifteen_services_keep_their_details_on_a_laptop() {
     let Some(browser) = Browser::start() else { return };
     browser.screen((1_440, 860));
@@ -111,11 +113,8 @@ fn fifteen_services_keep_their_details_on_a_laptop() {
 }
 
 #[test]
+#[ignore = "long suite: tools"]
 fn the_root_cause_is_found_among_two_hundred_services() {
-    if crate::support::skip_long("tools") {
-        return;
-    }
-
     let Some(browser) = Browser::start() else { return };
     for (shape, screen) in [(Shape::Deep, DESKTOP), (Shape::Wide, PHONE), (Shape::Queues, DESKTOP)] {
         browser.screen(screen);
@@ -133,6 +132,7 @@ fn the_root_cause_is_found_among_two_hundred_services() {
 }
 
 #[test]
+#[ignore = "needs chromedriver"]
 fn hanging_requests_are_not_shown_as_healthy() {
     let Some(browser) = Browser::start() else { return };
     let _server = open(&browser, "zone", include_str!("../../../incidents/zone.ron"), 150);

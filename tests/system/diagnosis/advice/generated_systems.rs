@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Results, Verdict};

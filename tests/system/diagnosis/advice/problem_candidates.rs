@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gameday_experiments::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
+use gameday_studies::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
 
 use super::{SPIKE, Subject, is_recommended, reasons};
 

@@ -28,11 +28,8 @@ fn advise_finds_the_usual_fixes_for_sidecars() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_finds_the_usual_fixes_for_cpu_shortages() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("cpu-advice", "empty", "");
     for (name, fix) in [
         ("cpu-throttling", "services.index.pod.cpu_limit="),
@@ -47,11 +44,8 @@ fn advise_finds_the_usual_fixes_for_cpu_shortages() {
 }
 
 #[test]
+#[ignore = "long suite: commands"]
 fn advise_finds_the_usual_fixes_for_connections() {
-    if crate::support::skip_long("commands") {
-        return;
-    }
-
     let scratch = Scratch::new("connection-advice", "empty", "");
     for (name, usual) in [
         ("grpc-scale-out", ["services.ingest.server.max_age=", "workloads.clients.connection.balancing="]),

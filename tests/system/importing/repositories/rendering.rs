@@ -75,6 +75,7 @@ fn chart(test: &str) -> Scratch {
 }
 
 #[test]
+#[ignore = "needs kustomize"]
 fn an_overlay_is_rendered_with_its_base() {
     if !has("kustomize") {
         return;
@@ -96,6 +97,7 @@ fn an_overlay_is_rendered_with_its_base() {
 }
 
 #[test]
+#[ignore = "needs kustomize"]
 fn the_overlays_of_several_services_form_one_environment() {
     if !has("kustomize") {
         return;
@@ -164,6 +166,7 @@ fn remote_kustomize_references_are_rejected_before_rendering() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn a_chart_is_rendered_with_its_values() {
     if !has("helm") {
         return;
@@ -178,6 +181,7 @@ fn a_chart_is_rendered_with_its_values() {
 }
 
 #[test]
+#[ignore = "needs helm and kustomize"]
 fn an_overlay_renders_a_local_chart_without_a_download() {
     if !has("helm") || !has("kustomize") {
         return;
@@ -195,6 +199,7 @@ fn an_overlay_renders_a_local_chart_without_a_download() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn rendering_a_chart_neither_downloads_dependencies_nor_modifies_the_repository() {
     if !has("helm") {
         return;
@@ -224,6 +229,7 @@ fn rendering_a_chart_neither_downloads_dependencies_nor_modifies_the_repository(
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn a_failed_helm_render_suggests_a_working_command_and_hides_secrets() {
     if !has("helm") {
         return;
@@ -240,6 +246,7 @@ fn a_failed_helm_render_suggests_a_working_command_and_hides_secrets() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn rendering_has_a_time_limit() {
     if !has("helm") {
         return;
@@ -255,6 +262,7 @@ fn rendering_has_a_time_limit() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn a_remote_schema_is_never_downloaded() {
     if !has("helm") {
         return;

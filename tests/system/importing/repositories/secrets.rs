@@ -141,6 +141,7 @@ fn a_service_url_in_an_env_file_is_imported_as_a_call() {
 }
 
 #[test]
+#[ignore = "needs helm"]
 fn helm_error_messages_hide_chart_values() {
     if !has("helm") {
         return;
@@ -163,6 +164,7 @@ fn helm_error_messages_hide_chart_values() {
 }
 
 #[test]
+#[ignore = "needs kustomize"]
 fn kustomize_error_messages_hide_secret_values() {
     if !has("kustomize") {
         return;

@@ -98,6 +98,7 @@ fn copy_and_paste_errors_are_explained() {
 }
 
 #[test]
+#[ignore = "needs kustomize"]
 fn a_kustomize_patch_needs_no_api_version() {
     if !super::rendering::has("kustomize") {
         return;

@@ -5,7 +5,7 @@
 //! production.
 
 use gameday_engine::alerting::Alerting;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use monitoring::alertmanager::Notification;
 use monitoring::rules::{Alert, Evaluability, Status};
 use serde::{Deserialize, Serialize};

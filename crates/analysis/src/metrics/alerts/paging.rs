@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::series::Exports;
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::series::Exports;
 use monitoring::rules::{Alert, Evaluability, Status};
 use sim_core::SimDuration;
 use sim_core::harm::Harm;

@@ -13,8 +13,8 @@ use std::borrow::Cow;
 
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::During;
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::During;
 use serde::{Deserialize, Serialize};
 use sim_core::metric;
 use sim_core::metric_value::Metric;

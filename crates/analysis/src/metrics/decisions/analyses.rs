@@ -1,7 +1,7 @@
 //! Says what the analysis of a release found, and which settings decided when it acted.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::cluster::ReleaseId;
 use models::rollout::analysis::{Measured, Measurement};
 use models::rollout::{Phase, Rollout};

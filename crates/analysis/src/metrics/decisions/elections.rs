@@ -1,7 +1,7 @@
 //! Says why a Raft group lost or changed its leader, from the reasons that its members recorded.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::consensus::{ConsensusGroupId, RaftGroup};
 use models::raft::MemberId;
 use models::raft::elections::{DECISIONS_MAX, Decision, Reason};

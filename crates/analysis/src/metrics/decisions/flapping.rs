@@ -2,7 +2,7 @@
 
 use gameday_engine::measure::cluster::Scaling;
 use gameday_engine::measure::{Measure, ServiceMeter};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::cluster::ReplicaSetId;
 use models::scale::Autoscaler;
 use models::world::Gauge;

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use gameday_engine::measure::Meter;
 use gameday_engine::measure::slow::Outcomes;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::component::ComponentId;
 use sim_core::harm::Harm;
 use sim_core::logs::Health;

@@ -4,8 +4,8 @@ mod rollouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Action, Service};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Action, Service};
 use models::chaos::{FaultId, Impact};
 use models::cluster::{Command, DelayedCommand, RefusedEvictions};
 use models::place::NodeId;

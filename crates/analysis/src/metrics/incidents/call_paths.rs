@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::{Step, walk};
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::{Step, walk};
 use models::component::ComponentId;
 use models::requests::plan::SiteId;
 
@@ -58,7 +58,7 @@ impl Graph {
             }
         }
         let mut site = 0;
-        gameday_spec::layout::each_call(scenario, &mut |caller, to, _| {
+        gameday_loader::layout::each_call(scenario, &mut |caller, to, _| {
             let from = callers.get(usize::from(site)).copied().unwrap_or(Node::Other(caller));
             edges.extend(endpoint(to).map(|to| Edge { from, to, site: Some(SiteId(site)) }));
             site += 1;

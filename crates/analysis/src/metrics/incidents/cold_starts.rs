@@ -4,7 +4,7 @@
 //! The wait is no longer expected if the start takes longer than the settings imply, or if the backlog stops shrinking.
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::scale::Autoscaler;
 use models::service::ServiceId;
 use sim_core::Time;

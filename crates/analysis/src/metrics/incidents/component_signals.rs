@@ -6,7 +6,7 @@ use std::cell::LazyCell;
 use gameday_engine::measure::component_metrics::ReadingMeter;
 use gameday_engine::measure::subject::Subject;
 use gameday_engine::measure::{Measure, Meter, StepMetrics};
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::component::{ComponentId, HarmSignal};
 use models::metric_spec::Kind;
 use models::requests::workload::WorkloadId;

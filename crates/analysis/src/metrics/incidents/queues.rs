@@ -1,8 +1,8 @@
 //! The history of a queue or stream in one replication. Backlogs and message ages are derived from it.
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use gameday_spec::layout::Layout;
-use gameday_spec::schema::{During, Expect};
+use gameday_loader::layout::Layout;
+use gameday_loader::schema::{During, Expect};
 use models::component::HarmSignal;
 use sim_core::results::DegradedPeriod;
 

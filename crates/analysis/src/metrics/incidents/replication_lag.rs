@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::component::ComponentId;
 use models::requests::attribution::ReplicationLag;
 use sim_core::harm::Harm;

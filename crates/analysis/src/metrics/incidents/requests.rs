@@ -18,7 +18,7 @@ use gameday_engine::measure::demand::Unsent;
 use gameday_engine::measure::objective::{Objective, SlowBudget};
 use gameday_engine::measure::slow::Outcomes;
 use gameday_engine::measure::{Meter, StepMetrics};
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use sim_core::order::Order;
 use sim_core::results::{DegradedPeriod, Notice};
 

@@ -5,7 +5,7 @@
 //!
 //! Not detected: a few messages that keep failing while others are processed.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::component::Component;
 use models::requests::attribution::Mechanism;
 use sim_core::harm::Harm;

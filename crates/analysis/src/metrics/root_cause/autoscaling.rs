@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::cluster::decisions::{Evaluation, NodeWait};
 use models::cluster::{PoolId, ReplicaSetId, Unready};
 use models::requests::attribution::Part;

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::consensus::ConsensusGroupId;
 use models::requests::attribution::{Kind, Part};
 use models::requests::plan::SiteId;

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use gameday_spec::layout::{Caller, Layout, each_call};
-use gameday_spec::schema::Step;
+use gameday_loader::layout::{Caller, Layout, each_call};
+use gameday_loader::schema::Step;
 use models::component::ComponentId;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;

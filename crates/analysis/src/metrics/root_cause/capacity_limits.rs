@@ -2,7 +2,7 @@
 //!
 //! A limit is named only if the measurements show that it was reached.
 
-use gameday_spec::schema::{Group, Service};
+use gameday_loader::schema::{Group, Service};
 use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Part};

@@ -3,7 +3,7 @@
 //! Each kind of cause, such as an overload, has its own module. A module adds causes to the chain and may call another
 //! module, often for an earlier period. No cause appears twice, so a feedback loop ends the chain.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::requests::attribution::{DegradationCause, Kind, Part};
 use models::requests::workload::WorkloadId;
 use sim_core::cause_kind::CauseKind;

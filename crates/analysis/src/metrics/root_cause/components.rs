@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use gameday_spec::validate::nested_use;
+use gameday_loader::validate::nested_use;
 use models::component::{ComponentId, ComponentProperties};
 use models::metric_spec;
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};

@@ -3,7 +3,7 @@
 //! A call's recorded cause says only that it was reset, waited for a connection or reached no replica. The connection
 //! statistics of the same period reveal the underlying mechanism.
 
-use gameday_spec::schema::ConnectionUse;
+use gameday_loader::schema::ConnectionUse;
 use models::connection::{ClientConnections, ConnectionStats, NameResolution};
 use models::requests::attribution::{DegradationCause, Held, Kind, Part};
 use models::service::ServiceId;

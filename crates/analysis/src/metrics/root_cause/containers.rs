@@ -1,6 +1,6 @@
 //! Determines whether a sidecar or init container makes a service slow or unavailable, or prevents it from scaling.
 
-use gameday_spec::schema::PodContainer;
+use gameday_loader::schema::PodContainer;
 use models::cluster::ContainerStats;
 use models::pod::container::ContainerKind;
 use models::requests::attribution::Part;

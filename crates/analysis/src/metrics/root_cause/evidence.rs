@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use gameday_engine::measure::component_metrics::ReadingMeter;
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::component::ComponentId;
 use models::consensus::ConsensusGroupId;
 use models::metric_spec;

@@ -1,6 +1,6 @@
 //! Explains why a stream, a queue or a cache that runs on the pods of a service delays or rejects its clients.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Mechanism, Part};
 use models::requests::plan::SiteId;

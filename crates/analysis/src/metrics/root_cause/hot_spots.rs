@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use gameday_spec::validate::endpoint_times;
+use gameday_loader::validate::endpoint_times;
 use models::balance::Balancer;
 use models::requests::attribution::{HotSpot, Part};
 use models::service::ServiceId;

@@ -3,7 +3,7 @@
 //! The imbalance is detected from measurements. It is then attributed to any setting that restricts the service's main
 //! caller to some of the replicas.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::balance::Balancer;
 use models::connection::BalancingLayer;
 use models::requests::attribution::Part;

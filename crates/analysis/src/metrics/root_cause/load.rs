@@ -7,8 +7,8 @@
 use std::ops::Range;
 
 use gameday_engine::measure::Measure;
-use gameday_spec::layout::Caller;
-use gameday_spec::text::key;
+use gameday_loader::layout::Caller;
+use gameday_loader::text::key;
 use models::chaos::Named;
 use models::requests::attribution::{DegradationCause, Kind, Part, Repeat};
 use models::self_healing::Cause;

@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::component::ComponentId;
 use models::metric_spec;
 use models::requests::attribution::{Part, Repeat};

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::topology::Topology;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::cluster::ReplicaSetId;
 use models::component::ComponentId;
 use models::requests::attribution::Part;

@@ -85,7 +85,7 @@ impl Analysis<'_> {
     fn limits_concurrency(&self, site: SiteId) -> bool {
         let mut next = 0;
         let mut limits = false;
-        gameday_spec::layout::each_call(self.layout.scenario, &mut |_, _, policies| {
+        gameday_loader::layout::each_call(self.layout.scenario, &mut |_, _, policies| {
             limits |= next == site.0 && policies.iter().any(|policy| policy.limits_concurrency());
             next += 1;
         });

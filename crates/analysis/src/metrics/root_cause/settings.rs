@@ -1,6 +1,6 @@
 //! Names the settings that turn an event into harm, such as the missing disruption budget in a drain.
 
-use gameday_spec::schema::Service;
+use gameday_loader::schema::Service;
 use models::self_healing::{Affected, Cause};
 use models::service::ServiceId;
 use sim_core::root_cause::Evidence;

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::cluster::ReplicaSetId;
 use models::requests::attribution::{DegradationCause, Kind, Part};
 use models::service::ServiceId;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gameday_engine::measure::Measure;
 use gameday_engine::measure::causes::StepCauses;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::requests::attribution::{Kind, Part};
 use sim_core::logs::FirstCause;
 use sim_core::order::Order;

@@ -1,9 +1,9 @@
 //! Lists the events that may have triggered an incident, and ranks them.
 
 use gameday_engine::measure::chaos::InjectionRecord;
-use gameday_spec::layout::Caller;
-use gameday_spec::schema::{InjectionSpec, Release};
-use gameday_spec::text::key;
+use gameday_loader::layout::Caller;
+use gameday_loader::schema::{InjectionSpec, Release};
+use gameday_loader::text::key;
 use models::chaos::{FaultId, Hits, Named};
 use models::gitops::Drift;
 use models::requests::attribution::{Kind, Part};

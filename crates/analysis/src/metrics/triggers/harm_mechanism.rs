@@ -1,6 +1,6 @@
 //! Classifies how an event can cause harm, and judges whether an incident shows the symptoms of that mechanism.
 
-use gameday_spec::schema::{Scenario, Version};
+use gameday_loader::schema::{Scenario, Version};
 use models::chaos::{Impact, Named, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Kind, Part};

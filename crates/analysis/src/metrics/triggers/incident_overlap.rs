@@ -1,6 +1,6 @@
 //! Measures how much of an incident also occurs in another run, for counterfactual comparisons.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use sim_core::results::DegradedPeriod;
 
 use super::requests;

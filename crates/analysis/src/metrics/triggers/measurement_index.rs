@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use gameday_engine::topology::Topology;
-use gameday_spec::layout::{Caller, Layout};
-use gameday_spec::schema::InjectionSpec;
+use gameday_loader::layout::{Caller, Layout};
+use gameday_loader::schema::InjectionSpec;
 use models::requests::attribution::{Held, Holder, Kind, Part};
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use gameday_engine::topology::Topology;
-use gameday_spec::layout::{Caller, Layout};
+use gameday_loader::layout::{Caller, Layout};
 use models::component::ComponentId;
 use models::requests::attribution::{Held, Kind, Part};
 use models::requests::workload::WorkloadId;

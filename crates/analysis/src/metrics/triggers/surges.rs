@@ -3,7 +3,7 @@
 //! A counterfactual run can remove an increase that the settings define. It then holds the earlier rate until the
 //! increase is over. Recorded and bursty arrivals have no such increases.
 
-use gameday_spec::schema::{Scenario, Workload};
+use gameday_loader::schema::{Scenario, Workload};
 use models::traffic::{Arrivals, Profile, Shape};
 use sim_core::digits::grouped;
 use sim_core::order::Order;
@@ -188,7 +188,7 @@ pub(super) fn event(scenario: &Scenario, index: usize, mut description: String, 
     if scenario.workloads.len() > 1 {
         description.push_str(&format!(" in workload {name}"));
     }
-    Event::new(description, format!("workloads.{}", gameday_spec::text::key(name)), None, at_s)
+    Event::new(description, format!("workloads.{}", gameday_loader::text::key(name)), None, at_s)
 }
 
 /// Describes a surge, for example "a traffic increase from 99 to 240 req/s".

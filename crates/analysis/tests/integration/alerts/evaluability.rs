@@ -114,7 +114,7 @@ fn a_check_that_an_alert_never_fires_passes_only_if_the_alert_is_evaluable() {
 fn validation_warns_about_unevaluable_alerts_and_caps_the_warnings() {
     let warnings = |rules: &[&str]| -> Vec<String> {
         let loaded = load(&file(rules), &[]).unwrap();
-        gameday_spec::validate::unmeasured(&loaded.inputs).into_iter().map(|warning| warning.message).collect()
+        gameday_loader::validate::unmeasured(&loaded.inputs).into_iter().map(|warning| warning.message).collect()
     };
     assert_eq!(warnings(&[ERRORS]), [""; 0]);
     assert_eq!(warnings(&[]), ["the rule files have no alerting rules"]);

@@ -1,7 +1,7 @@
 //! Tests checks that expect an alert to stay silent or to fire. Such a check may pass only if the rule would behave the
 //! same in production.
 
-use gameday_spec::schema::Slo;
+use gameday_loader::schema::Slo;
 
 use super::{ERRORS, check, load, outcomes, run};
 

@@ -9,8 +9,8 @@ mod rule_files;
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use sim_core::results::Results;
 
 use crate::support::fixtures::alerts::{ERRORS, OUTAGE, file, outcomes};

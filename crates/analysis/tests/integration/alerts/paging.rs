@@ -68,7 +68,7 @@ fn unsimulated_routes_and_inhibitions_make_a_pager_check_inconclusive() {
         let monitoring = r#"monitoring: (rules: ["rules.yaml"], alertmanager: "alertmanager.yaml")"#;
         let text = OUTAGE.replace("    faults:", &format!("{monitoring}, expect: [({limit})], faults:"));
         let loaded =
-            gameday_analysis::parse(&gameday_spec::text::Source::new("outage.ron", &text), folder.path()).unwrap();
+            gameday_analysis::parse(&gameday_loader::text::Source::new("outage.ron", &text), folder.path()).unwrap();
         let check = crate::support::simulate(&loaded).checks.remove(0);
         format!("{:?} {}", check.verdict, check.reason).trim().to_owned()
     };

@@ -1,13 +1,12 @@
 //! An estimate follows the calendar, and waits until the system has settled.
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
 
 use super::traps::{ERRORS, assert_finding, assert_hours, fault, system};
 use super::{EFFORT, assessment, first_measure, with_estimate};
 use crate::helpers::near;
-use crate::support::skip_long;
 
 const MONTH: SimDuration = SimDuration::from_secs(30 * 86_400);
 /// The service takes two requests per second, and rejects the others.
@@ -137,21 +136,15 @@ fn a_slow_cache_fills_before_an_episode_and_recovers_in_it() {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_cache_that_never_fills_is_inconclusive() {
-    if skip_long("scenarios") {
-        return;
-    }
-
     let endless = ["components.pages.entries=1000000000", "workloads.users.keys=Uniform(keys: 1000000000)"];
     assert_finding(&system(FLUSH, &[&SLOW_CACHE[..], &endless].concat()), Verdict::Inconclusive, "was still filling");
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn a_burn_rate_alert_has_the_history_of_its_windows() {
-    if skip_long("scenarios") {
-        return;
-    }
-
     // The page needs 14.4 × 0.1% ÷ 2% of an hour, and the operator five more minutes.
     let paged = [
         r#"monitoring=(slos: {"api": (objective: "99.9%")})"#,

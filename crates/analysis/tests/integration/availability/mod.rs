@@ -12,8 +12,8 @@ use std::path::Path;
 use gameday_analysis::assessment::{Assessment, assess};
 use gameday_analysis::availability::{Estimation, FULL_EFFORT, Targets, cause_name};
 use gameday_availability::{Effort, Estimate, Unavailability};
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 
 /// The precision of `gameday availability`, without the work on calm time and on verdicts.
 const EFFORT: Effort = Effort { for_calm_bound: 0, for_verdict: 0, for_precision: 20_000_000, ..FULL_EFFORT };

@@ -1,8 +1,8 @@
 //! Estimates agree with plain runs of generated systems, whose faults are frequent enough for such runs.
 #![expect(clippy::print_stdout, reason = "the manual quotes the counts")]
 
-use gameday_spec::Loaded;
-use gameday_spec::schema::Scenario;
+use gameday_loader::Loaded;
+use gameday_loader::schema::Scenario;
 use models::world::{Fact, World};
 use rayon::prelude::*;
 use sim_core::sim::Observer;

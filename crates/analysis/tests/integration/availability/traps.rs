@@ -1,6 +1,6 @@
 //! Systems whose downtime an estimate would miss if it skipped too much, stopped too early or started too fresh.
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use sim_core::results::Verdict;
 
 use super::{assessment, first_measure, parse};
@@ -17,7 +17,7 @@ pub(super) fn system(faults: &str, overrides: &[&str]) -> Loaded {
         faults: [{faults}], expect: [(slo: "users", good: "99.9%", within: "1s")])"#
     );
     let overrides = Vec::from_iter(overrides.iter().map(|text| (*text).to_owned()));
-    parse(gameday_spec::text::Source::new("trap.ron", text).set_all(&overrides).unwrap().text())
+    parse(gameday_loader::text::Source::new("trap.ron", text).set_all(&overrides).unwrap().text())
 }
 
 /// A fault on `service` that occurs once in 1,000 hours.

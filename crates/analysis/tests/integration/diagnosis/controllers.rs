@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use gameday_test_support::WrittenTables;
 use sim_core::results::Results;
 use sim_core::{Draw, RequestRng};

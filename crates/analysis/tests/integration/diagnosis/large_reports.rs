@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use reports::Plot;
 use serde_json::Value;
 use sim_core::harm::Harm;

@@ -14,10 +14,8 @@ fn diagnosis(results: &Results) -> String {
 }
 
 #[test]
+#[ignore = "long suite: scenarios"]
 fn built_in_scenarios_have_one_diagnosis_at_three_intervals() {
-    if support::skip_long("scenarios") {
-        return;
-    }
     let mut differences = Vec::new();
     for (name, _) in support::sampled_library() {
         let mut loaded = support::load_built_in(name);

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use sim_core::results::Verdict;
 
 /// One service under a light load.
@@ -143,7 +143,7 @@ fn the_error_for_a_named_field_in_a_tuple_variant_shows_the_correct_syntax() {
 fn a_cpu_limit_of_hundreds_of_cores_gets_a_warning_that_suggests_millicores() {
     let help = |overrides: &[&str]| -> Vec<String> {
         let loaded = load(overrides);
-        let warnings = gameday_spec::validate::overloads(&loaded.scenario, &loaded.inputs);
+        let warnings = gameday_loader::validate::overloads(&loaded.scenario, &loaded.inputs);
         warnings.into_iter().filter_map(|warning| warning.help).collect()
     };
     let limit = "services.api.pod.cpu_limit=500";
@@ -151,7 +151,7 @@ fn a_cpu_limit_of_hundreds_of_cores_gets_a_warning_that_suggests_millicores() {
     assert_eq!(help(&["services.api.pod.cpu_limit=500m"]), [""; 0]);
     let workers = r#"Scenario(name: "x", duration: "1min", workloads: { "users": (to: "api", rate: "10/s") },
         services: { "api": (workers: 128, endpoints: { "get": [Sleep("50ms")] }) })"#;
-    let loaded = gameday_spec::parse(&gameday_spec::text::Source::new("", workers), "".as_ref()).unwrap();
-    assert!(gameday_spec::validate::overloads(&loaded.scenario, &loaded.inputs).is_empty(), "the request is derived");
+    let loaded = gameday_loader::parse(&gameday_loader::text::Source::new("", workers), "".as_ref()).unwrap();
+    assert!(gameday_loader::validate::overloads(&loaded.scenario, &loaded.inputs).is_empty(), "the request is derived");
     assert_eq!(help(&[limit, r#"nodes={"large": (count: 3, cpu: "512", memory: "64GiB")}"#]), [""; 0]);
 }

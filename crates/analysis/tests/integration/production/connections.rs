@@ -10,8 +10,8 @@ mod validation;
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::connection::ConnectionStats;
 use models::outcome::Outcome;
 use models::service::ServiceId;

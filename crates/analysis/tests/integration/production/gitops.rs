@@ -205,6 +205,6 @@ fn waiting_for_the_gitops_poll_adds_lead_time_but_is_not_a_failed_deployment() {
 #[test]
 fn validation_warns_that_a_release_after_the_last_gitops_poll_is_never_deployed() {
     let loaded = support::load("gitops-reverts-fix", &["duration=2min", "actions=[]", V2]);
-    let caveats = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs);
+    let caveats = gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs);
     assert!(caveats.iter().any(|caveat| caveat.message.contains("shop v2 is never deployed")), "{caveats:?}");
 }

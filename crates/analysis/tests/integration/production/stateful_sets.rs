@@ -137,7 +137,7 @@ fn advice_suggests_valid_node_fencing_pod_management_volume_and_spread_changes()
 #[test]
 fn validation_warns_if_a_partition_or_on_delete_strategy_keeps_a_release_from_updating_all_pods() {
     let release = r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#;
-    let warnings = |overrides: &[&str]| gameday_spec::validate::held_releases(&load(SCENARIO, overrides).scenario);
+    let warnings = |overrides: &[&str]| gameday_loader::validate::held_releases(&load(SCENARIO, overrides).scenario);
     for setting in ["services.db.stateful.partition=2", "services.db.stateful.update=OnDelete"] {
         let paths: Vec<String> = warnings(&[release, setting]).into_iter().map(|warning| warning.path).collect();
         assert_eq!(paths, [setting.split('=').next().expect("it has a path")]);

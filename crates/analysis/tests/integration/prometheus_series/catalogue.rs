@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use gameday_spec::series::Exports;
-use gameday_spec::series::all_metrics;
+use gameday_loader::series::Exports;
+use gameday_loader::series::all_metrics;
 use monitoring::matcher::{Comparison, Matcher};
 use monitoring::promql::{NoSeries, Selector};
 

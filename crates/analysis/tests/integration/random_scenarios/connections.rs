@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const PROTOCOLS: &[&str] = &[

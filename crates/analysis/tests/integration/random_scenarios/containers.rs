@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const COMMON_SETTINGS: &[&[&str]] = &[

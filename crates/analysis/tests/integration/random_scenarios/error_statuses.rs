@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use sim_core::{Draw, RequestRng};
 
 /// Text substitutions, as (from, to), that may be applied to a generated scenario to make it use error statuses.

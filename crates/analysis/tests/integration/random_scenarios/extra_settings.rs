@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use models::component::Component;
 use sim_core::{Draw, RequestRng};
 

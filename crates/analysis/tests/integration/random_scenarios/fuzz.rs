@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use gameday_analysis::run::{Progress, Run, run};
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 use rayon::prelude::*;
 
 use super::cluster::Cluster;

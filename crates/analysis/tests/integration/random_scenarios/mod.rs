@@ -23,8 +23,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::{Cluster, Guarantee};
 use gameday_engine::assemble::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use generator::Generator;
 use models::check::Ledger;
 use models::component::database::failover::Failover;

@@ -4,8 +4,8 @@
 
 use std::panic::catch_unwind;
 
-use gameday_spec::text::Source;
-use gameday_spec::validate::declared_names;
+use gameday_loader::text::Source;
+use gameday_loader::validate::declared_names;
 use rayon::prelude::*;
 use sim_core::{Draw, Seed};
 

@@ -190,7 +190,7 @@ fn any_other_operator_is_a_gap_in_a_drain_but_not_in_a_crash() {
     let imported = postgres("apiVersion: acid.zalan.do/v1\nkind: postgresql", "numberOfInstances: 3");
     let has_gap = |fault: &str| {
         let scenario = imported.load(&[fault]).scenario;
-        gameday_spec::validate::gaps(&scenario).iter().any(|gap| gap.is_scheduled)
+        gameday_loader::validate::gaps(&scenario).iter().any(|gap| gap.is_scheduled)
     };
 
     assert!(has_gap(DRAIN) && !has_gap(&fault("Crash", "store")));

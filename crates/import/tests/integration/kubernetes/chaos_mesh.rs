@@ -32,7 +32,7 @@ fn experiment(kind: &str, spec: &str) -> Imported {
 fn assert_faults(imported: &Imported, expected: &str) {
     let faults = |overrides: &[&str]| {
         let faults = imported.load(overrides).scenario.faults.into_iter();
-        faults.map(|fault| gameday_spec::schema::Fault { name: None, ..fault }).collect::<Vec<_>>()
+        faults.map(|fault| gameday_loader::schema::Fault { name: None, ..fault }).collect::<Vec<_>>()
     };
     assert_eq!(faults(&[]), faults(&[&format!("faults=[{expected}]")]), "{}", imported.text);
 }

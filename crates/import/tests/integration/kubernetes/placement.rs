@@ -183,7 +183,7 @@ fn run_warns_if_the_lost_zone_does_not_contain_a_services_only_pod() {
     let warnings = |zone: u32| {
         let fault = format!("faults=[(what: LoseZone, target: (zone: {zone}), when: At(\"0s\"))]");
         let loaded = imported.load(&[r#"regions={ "main": (zones: 3) }"#, &fault]);
-        gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs)
+        gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs)
     };
     assert!(warnings(0).is_empty());
     assert!(warnings(1)[0].message.contains("api has none in zone 1"));
@@ -201,9 +201,9 @@ fn zone_loss_warning_counts_only_pods_in_the_affected_region() {
                 faults: [(what: LoseZone, target: (region: "west", zone: 1), when: At("1s"))],
             )"#
         );
-        let source = gameday_spec::text::Source::new("zones.ron", &text);
+        let source = gameday_loader::text::Source::new("zones.ron", &text);
         let loaded = gameday_analysis::parse(&source, std::path::Path::new(".")).unwrap();
-        let warnings = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let warnings = gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs);
         warnings.iter().any(|warning| warning.message.contains("api has none in zone 1"))
     };
     let placements = ["replicas: 2", "replicas: 4", r#"replicas: 1, regions: ["east"]"#];

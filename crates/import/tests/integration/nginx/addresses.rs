@@ -10,7 +10,7 @@ fn replicated(conf: &str) -> Imported {
     let compose = COMPOSE.replace("alpha: {", "alpha: { deploy: { replicas: 3 },");
     let imported = import(&[("compose.yaml", &compose), ("nginx.conf", conf)]);
     assert_eq!(reported(&imported), []);
-    assert_eq!(gameday_spec::validate::connection_hazards(&imported.load(&[]).scenario), []);
+    assert_eq!(gameday_loader::validate::connection_hazards(&imported.load(&[]).scenario), []);
     imported
 }
 

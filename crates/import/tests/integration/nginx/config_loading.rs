@@ -176,7 +176,7 @@ fn an_outer_proxy_receives_the_http_statuses_of_an_inner_proxy() {
     for (edge, expected) in [(edge, 0.0), (site("inner").as_str(), 100.0)] {
         let imported =
             import_with(&[("compose.yaml", compose)], &[("edge.conf", edge), ("inner.conf", &site("alpha"))]);
-        assert!(gameday_spec::validate::unused_statuses(&imported.load(&[]).scenario).is_empty());
+        assert!(gameday_loader::validate::unused_statuses(&imported.load(&[]).scenario).is_empty());
         assert_eq!(errors(&imported, &["services.alpha.down=true", r#"workloads.customers.to="edge""#]), expected);
     }
 }

@@ -1,6 +1,6 @@
 //! Tests that a mesh's sidecar is in the scenario, however it is injected.
 
-use gameday_spec::schema::PodContainer;
+use gameday_loader::schema::PodContainer;
 use models::pod::container::ContainerKind;
 
 use super::*;

@@ -6,7 +6,7 @@ mod port_owners;
 mod renaming;
 mod unreachable_pods;
 
-use gameday_spec::schema::Scenario;
+use gameday_loader::schema::Scenario;
 
 use super::support::{Imported, import};
 

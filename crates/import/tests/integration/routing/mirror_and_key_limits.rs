@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use gameday_engine::measure::Measure;
-use gameday_spec::Loaded;
-use gameday_spec::layout::Layout;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::layout::Layout;
+use gameday_loader::text::Source;
 use models::world::World;
 use sim_core::{Seed, Sim, Time};
 

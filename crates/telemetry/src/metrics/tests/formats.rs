@@ -95,6 +95,21 @@ fn grafana_exports_give_a_rate_over_time() {
 }
 
 #[test]
+fn an_export_has_the_same_times_in_every_dialect() {
+    for export in [
+        "Time,shop\n2026-01-02 23:59:00,20\n2026-01-03 00:00:00,30",
+        "Time,shop\n01/02/2026 11:59:00 PM,20\n01/03/2026 12:00:00 AM,30",
+        "Time,shop\n02/01/2026 23:59,20\n03/01/2026 00:00,30",
+        "Time;shop\n02.01.2026 23:59;20\n03.01.2026 00:00;30",
+        "Time|shop\n2026-01-02 23:59|20\n2026-01-03 00:00|30",
+    ] {
+        let row = only(&text(&[("grafana.csv", export)]));
+        let found: Vec<_> = row.arrivals.iter().map(|it| (it.start, it.count / it.length)).collect();
+        assert_eq!(found, [(1_767_398_340.0, 20.0), (1_767_398_400.0, 30.0)], "{export}");
+    }
+}
+
+#[test]
 fn grafana_columns_are_classified_by_their_heading() {
     for (headings, cells) in
         [("total,2xx,5xx", "100,90,10"), ("requests,5xx,busy", "100,10,40%"), ("requests,errors", "100,10")]

@@ -1,6 +1,6 @@
 //! Detects rollouts that neither finish nor roll back.
 
-use gameday_spec::layout::Layout;
+use gameday_loader::layout::Layout;
 use models::chaos::Named;
 use models::cluster::{Command, DelayedCommand, ReleaseId, ReplicaSetId, Unready};
 use models::rollout::{Phase, Reason};

@@ -1,6 +1,6 @@
 //! Explains backlogs: consumers that fail, are slow or are at a limit, and producers that publish more.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::component::{Component, ComponentId, HarmSignal};
 use models::requests::attribution::Part;
 use models::requests::plan::SiteId;

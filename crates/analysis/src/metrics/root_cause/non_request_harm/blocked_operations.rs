@@ -1,6 +1,6 @@
 //! Explains blocked drains and rollouts.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::amount::Amount;
 use models::cluster::{DelayedCommand, ReplicaSetId, Unready};
 use models::consensus::ConsensusGroupId;

@@ -1,6 +1,6 @@
 //! Explains lost writes, stale reads and replication lag.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::chaos::{Hits, Named, Prerequisite, Settings};
 use models::component::ComponentId;
 use models::requests::attribution::{Mechanism, Part};

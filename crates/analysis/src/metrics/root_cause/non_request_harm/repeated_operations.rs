@@ -1,6 +1,6 @@
 //! Traces repeated operations to the retries, hedges or redeliveries of their callers.
 
-use gameday_spec::layout::Caller;
+use gameday_loader::layout::Caller;
 use models::component::ComponentId;
 use models::requests::attribution::{Part, Repeat};
 use models::requests::plan::SiteId;

@@ -113,7 +113,7 @@ fn check_warns_if_a_single_threaded_poll_loop_would_fall_behind() {
     let slow = r#"services.worker.endpoints.do=[Sleep("250ms")]"#;
     assert!(warns(&[slow]));
     let loaded = load("broker-partition", &["components.orders.partitions=24", slow]);
-    assert_eq!(gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs)[0].path, "services.worker");
+    assert_eq!(gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs)[0].path, "services.worker");
     assert!(!warns(&[]));
     assert!(!warns(&[slow, "services.worker.workers=1"]));
     assert!(!warns(&[slow, "services.worker.replicas=8"]));

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use gameday_engine::assemble::assemble;
-use gameday_spec::Loaded;
-use gameday_spec::text::Source;
+use gameday_loader::Loaded;
+use gameday_loader::text::Source;
 use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Seed, Sim, SimDuration, Time};

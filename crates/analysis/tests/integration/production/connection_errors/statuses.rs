@@ -24,7 +24,7 @@ struct System<'a> {
 }
 
 impl System<'_> {
-    fn load(self) -> Result<gameday_spec::Loaded, String> {
+    fn load(self) -> Result<gameday_loader::Loaded, String> {
         let System { users, gateway, call, api, rest } = self;
         let text = format!(
             r#"Scenario(name: "Statuses", duration: "4s",
@@ -182,7 +182,7 @@ fn invalid_statuses_are_reported() {
 fn validation_warns_about_configured_http_statuses_that_no_policy_reacts_to() {
     let warnings = |users: &str| {
         let system = System { users, gateway: "statuses: (dependency: Nginx)", api: HEALTHY, ..System::default() };
-        gameday_spec::validate::unused_statuses(&system.load().unwrap().scenario).len()
+        gameday_loader::validate::unused_statuses(&system.load().unwrap().scenario).len()
     };
     assert_eq!((warnings("Retry()"), warnings(&retry("GatewayError"))), (1, 0));
     assert_eq!(warnings(&retry("ConnectFailure, Timeout")), 1);

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
-use gameday_spec::validate::{caveats, connection_hazards};
+use gameday_loader::text::Source;
+use gameday_loader::validate::{caveats, connection_hazards};
 
 use super::load;
 

@@ -115,7 +115,7 @@ fn calls_through_an_egress_sidecar_fail_while_it_does_not_listen() {
         let text = scenario(&format!("replicas: 2, pod: ({pod})"), rest).replace("10/s", "100/s");
         text.replace(r#"Work("10ms")"#, r#"Call(to: "db/query")"#).replace(r#""2min""#, r#""50s""#)
     };
-    let warnings = |text: &str| gameday_spec::validate::undeclared_egress(&super::load(text).scenario).len();
+    let warnings = |text: &str| gameday_loader::validate::undeclared_egress(&super::load(text).scenario).len();
     let ordinary = text(r#"egress: ["db"]"#, RELEASE);
     let native = r#"egress: ["db"], kind: NativeSidecar"#;
     assert_eq!((warnings(&text("", RELEASE)), warnings(&ordinary)), (1, 0));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use gameday_spec::text::Source;
+use gameday_loader::text::Source;
 
 use super::{faults, scenario};
 

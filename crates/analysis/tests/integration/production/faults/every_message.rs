@@ -232,7 +232,7 @@ fn name_of(fault: &str) -> &str {
     fault.split('(').next().unwrap()
 }
 
-fn load(message: Message, faults: &str) -> Option<gameday_spec::Loaded> {
+fn load(message: Message, faults: &str) -> Option<gameday_loader::Loaded> {
     let mut overrides = Vec::from_iter(message.setup().iter().map(|text| (*text).to_owned()));
     overrides.push(format!("faults=[{faults}]"));
 
@@ -263,7 +263,7 @@ fn cell(
         load(message, &format!(r#"({fault}, lasts: "80s")"#)).or_else(|| load(message, &format!("({fault})")))?;
 
     let reason = no_effect((name_of(what), layer), target, message);
-    let has_gap = !gameday_spec::validate::ineffective_faults(&loaded.scenario).is_empty();
+    let has_gap = !gameday_loader::validate::ineffective_faults(&loaded.scenario).is_empty();
     Some(match (message.is_disturbed(healthy, &simulate(&loaded)), reason) {
         (true, None) => Ok(Cell::Affected),
         (false, Some(reason)) => Ok(Cell::Spared(reason)),

@@ -1,7 +1,7 @@
 //! Tests every fault against every kind of target. Each combination must change the results, unless `gameday check`
 //! reports that it cannot.
 
-use gameday_spec::Loaded;
+use gameday_loader::Loaded;
 use models::chaos::Disruption;
 use sim_core::results::Results;
 
@@ -86,7 +86,7 @@ fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
         Err(errors) if errors.render(false).contains("E007") => return Ok(Cell::Rejected),
         Err(errors) => return Err(format!("{fault} is malformed: {}", errors.render(false))),
     };
-    let warnings = gameday_spec::validate::ineffective_faults(&loaded.scenario);
+    let warnings = gameday_loader::validate::ineffective_faults(&loaded.scenario);
     let is_warned = warnings.iter().any(|warning| warning.message.contains("has no effect"));
     let is_bypassed = warnings.iter().any(|warning| warning.message.contains("does not affect calls"));
     match (is_warned, differs(healthy, &simulate(&loaded))) {

@@ -30,7 +30,7 @@ fn haproxy_fails_requests_at_once_without_a_server() {
 fn validation_adds_a_caveat_if_holding_requests_at_zero_replicas_is_only_assumed() {
     let caveats = |overrides: &[&str]| {
         let loaded = load("from-zero", overrides);
-        let found = gameday_spec::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let found = gameday_loader::validate::caveats(&loaded.scenario, &loaded.inputs);
         found.into_iter().map(|problem| problem.path).collect::<Vec<_>>()
     };
     assert_eq!(caveats(&[]), ["services.fn.proxy"]);

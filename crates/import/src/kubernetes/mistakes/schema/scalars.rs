@@ -4,6 +4,7 @@
 //! Without quotes, `on` is therefore a boolean, and `0644` is the number 420. The API server converts no types.
 
 use super::table::Field;
+use crate::kubernetes::command_and_environment::base64_bytes;
 
 const BOOLEANS: [&str; 22] = [
     "true", "True", "TRUE", "false", "False", "FALSE", "yes", "Yes", "YES", "no", "No", "NO", "on", "On", "ON", "off",
@@ -48,7 +49,7 @@ impl<'a> Scalar<'a> {
             }
             ("quantity", Scalar::Number(number)) if number >= 0.0 => None,
             ("quantity", Scalar::String(text)) if is_quantity(text.trim()) => None,
-            ("byte", Scalar::String(text)) if is_base64(text) => None,
+            ("byte", Scalar::String(text)) if base64_bytes(text).is_some() => None,
             (_, Scalar::String(text)) if is_choice(form, text) => None,
             ("string", _) => Some("a string, but has no quotes".to_owned()),
             _ => Some(expectation(form)),
@@ -115,13 +116,4 @@ fn is_quantity(text: &str) -> bool {
     let suffix = unsigned.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
     let is_exponent = suffix.strip_prefix(['e', 'E']).is_some_and(|power| power.parse::<i32>().is_ok());
     !text.is_empty() && text.matches('.').count() <= 1 && (QUANTITY_SUFFIXES.contains(&suffix) || is_exponent)
-}
-
-/// Whether Go's standard decoder accepts `text`. It requires padding, and skips line breaks.
-fn is_base64(text: &str) -> bool {
-    let text = text.replace(['\r', '\n'], "");
-    let digits = text.trim_end_matches('=');
-    text.len().is_multiple_of(4)
-        && text.len() - digits.len() <= 2
-        && digits.bytes().all(|digit| digit.is_ascii_alphanumeric() || b"+/".contains(&digit))
 }

@@ -1,0 +1,248 @@
+//! Reads the rows of a CSV file in any usual dialect.
+//!
+//! The delimiter is a comma, semicolon, tab or vertical bar. Names are compared without regard to case. Blank rows,
+//! comments and the rows above the header are skipped.
+
+use std::io::{Cursor, Read};
+use std::sync::Arc;
+
+use csv::{Reader, StringRecord};
+use gameday_files::CSV_DELIMITERS;
+use gameday_files::numbers::{self, Decimal, NotNumber};
+
+use super::{FileError, REQUESTS_MAX, open};
+use crate::data_files::DataFiles;
+
+/// The maximum size of a recording file, in bytes (256 MiB). The loaded recording may take four times as much memory.
+const SIZE_MAX: u64 = 1 << 28;
+/// The number of leading rows that are searched for the header.
+const TITLE_ROWS_MAX: usize = 30;
+
+/// A CSV file, row by row.
+pub(super) struct Rows {
+    file: String,
+    /// Whether error messages may quote the file's content.
+    may_quote: bool,
+    text: Arc<[u8]>,
+    delimiter: u8,
+    decimal: Decimal,
+    reader: Reader<Cursor<Arc<[u8]>>>,
+    pub(super) header: StringRecord,
+    header_line: u64,
+    /// The number of cells in the header row, including empty ones at its end.
+    columns_max: usize,
+    row: StringRecord,
+}
+
+impl Rows {
+    /// Opens a CSV file and finds its header. The header is the first row that has a column name accepted by
+    /// `is_wanted`, or else the first row of the file.
+    pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, FileError> {
+        let opened = open(folder, file)?;
+        let may_quote = folder.may_quote(file);
+        let file = folder.path(file).display().to_string();
+        let unreadable = |cause| FileError::new(&file, None, format!("cannot be read: {cause}"));
+        let mut bytes = Vec::new();
+        opened.take(SIZE_MAX).read_to_end(&mut bytes).map_err(unreadable)?;
+        if bytes.len() as u64 == SIZE_MAX {
+            return Err(FileError::new(
+                &file,
+                None,
+                format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20),
+            ));
+        }
+        let text: Arc<[u8]> = gameday_files::text::decode(bytes).map_err(unreadable)?.into_bytes().into();
+        let header = StringRecord::new();
+        let row = StringRecord::new();
+        let reader = reader(&text, b',');
+        let mut rows = Rows {
+            file,
+            may_quote,
+            text,
+            delimiter: b',',
+            decimal: Decimal::Point,
+            reader,
+            header,
+            header_line: 0,
+            columns_max: 0,
+            row,
+        };
+        // Use the delimiter that gives the most columns, or a comma if the file has a single column.
+        let headers = |is_wanted: &dyn Fn(&str) -> bool| {
+            CSV_DELIMITERS
+                .iter()
+                .rev()
+                .filter_map(|delimiter| rows.find_header(*delimiter, is_wanted))
+                .collect::<Vec<_>>()
+        };
+        let found = Some(headers(is_wanted)).filter(|found| !found.is_empty()).unwrap_or_else(|| headers(&|_| true));
+        let best = found.into_iter().max_by_key(|(_, header)| header.len());
+        (rows.delimiter, rows.header) = best.ok_or_else(|| rows.error_at(None, "the file is empty"))?;
+        rows.header_line = rows.line_of(&rows.header);
+        rows.columns_max = rows.header.len();
+        // Some exports end every line with a delimiter.
+        rows.header.truncate(filled(&rows.header));
+        if rows.delimiter != b',' {
+            rows.decimal = rows.find_decimal();
+        }
+        rows.rewind();
+        Ok(rows)
+    }
+
+    fn find_header(&self, delimiter: u8, is_wanted: &dyn Fn(&str) -> bool) -> Option<(u8, StringRecord)> {
+        let rows = reader(&self.text, delimiter).into_records().map_while(Result::ok).filter(|row| !is_blank(row));
+        Some((delimiter, rows.take(TITLE_ROWS_MAX).find(|row| row.iter().any(is_wanted))?))
+    }
+
+    fn find_decimal(&mut self) -> Decimal {
+        self.rewind();
+        while self.reader.read_record(&mut self.row).unwrap_or(false) {
+            if let Some(decimal) = self.row.iter().find_map(Decimal::shown_by) {
+                return decimal;
+            }
+        }
+        Decimal::Unknown
+    }
+
+    /// Goes back to the first row after the header.
+    pub(super) fn rewind(&mut self) {
+        self.reader = reader(&self.text, self.delimiter);
+        while self.reader.read_record(&mut self.row).unwrap_or(false) && self.row.position() != self.header.position() {
+        }
+    }
+
+    /// Moves on to the next row; false at the end.
+    pub(super) fn advance(&mut self) -> Result<bool, FileError> {
+        loop {
+            let more =
+                self.reader.read_record(&mut self.row).map_err(|cause| self.error_at(None, cause.to_string()))?;
+            if !more {
+                return Ok(false);
+            }
+            if is_blank(&self.row) {
+                continue;
+            }
+            let found = self.row.len();
+            let expected = self.header.len();
+            // A number in a column without a name is probably the rest of one with a thousands separator, as in `1,200`.
+            let has_stray_number =
+                self.row.iter().skip(expected).any(|cell| cell.starts_with(|c: char| c.is_ascii_digit()));
+            if found < expected || filled(&self.row) > self.columns_max || has_stray_number {
+                return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
+            }
+            return Ok(true);
+        }
+    }
+
+    /// Returns `text` for an error message, or an ellipsis if the file must not be quoted.
+    pub(super) fn quote<'a>(&self, text: &'a str) -> &'a str {
+        if self.may_quote { text } else { "…" }
+    }
+
+    /// The text in column `index` of the current row.
+    pub(super) fn cell(&self, index: usize) -> &str {
+        self.row.get(index).unwrap_or_default()
+    }
+
+    pub(super) fn column(&self, name: &str) -> Result<usize, FileError> {
+        let exact = self.header.iter().position(|header| header == name);
+        let found = exact.or_else(|| self.header.iter().position(|header| is_same(header, name)));
+        found.ok_or_else(|| self.missing(&format!("no column {name:?}")))
+    }
+
+    /// An error about a column that the header lacks. It lists no names, because the line may be a title or a record.
+    pub(super) fn missing(&self, what: &str) -> FileError {
+        self.header_error(format!("{what} in this line"))
+    }
+
+    /// The count in column `index` of the current row.
+    pub(super) fn count(&self, index: usize) -> Result<u64, FileError> {
+        let text = self.cell(index);
+        text.parse().or_else(|_| self.whole(index, self.number(index, "count")?))
+    }
+
+    /// Converts `value`, read from column `index`, to a count.
+    pub(super) fn whole(&self, index: usize, value: f64) -> Result<u64, FileError> {
+        let text = self.quote(self.cell(index));
+        match value {
+            _ if value.fract() != 0.0 => Err(self.row_error(format!("the count {text} is not a whole number"))),
+            _ if value > REQUESTS_MAX as f64 => Err(self.row_error(format!("the count {text} is too large"))),
+            _ => Ok(value as u64),
+        }
+    }
+
+    /// The non-negative number in column `index`. `what` names the quantity in error messages.
+    pub(super) fn number(&self, index: usize, what: &str) -> Result<f64, FileError> {
+        match self.quantity(index, what)? {
+            (number, "") => Ok(number),
+            _ => Err(self.not_a_number(index)),
+        }
+    }
+
+    /// Parses the non-negative number in column `index`, and returns it with the unit text that follows. `what` names
+    /// the quantity in error messages.
+    pub(super) fn quantity(&self, index: usize, what: &str) -> Result<(f64, &str), FileError> {
+        let cell = self.cell(index);
+        let text = self.quote(self.cell(index));
+        let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
+        match plain.map_or_else(|| numbers::number(cell, self.decimal), |number| Ok((number, ""))) {
+            Ok((number, _)) if number < 0.0 => {
+                Err(self.row_error(format!("the {what} {} is negative", self.quote(&number.to_string()))))
+            }
+            Ok(quantity) => Ok(quantity),
+            Err(NotNumber::Text) => Err(self.not_a_number(index)),
+            Err(NotNumber::Ambiguous) => Err(self.row_error(format!(
+                "{text} is ambiguous: its separator can mark decimals or thousands; save the file with commas between \
+                 columns and decimal points"
+            ))),
+        }
+    }
+
+    pub(super) fn not_a_number(&self, index: usize) -> FileError {
+        let column = self.quote(&self.header[index]);
+        self.row_error(format!("the value in column {column:?} is not a number"))
+    }
+
+    /// An error about the current row.
+    pub(super) fn row_error(&self, message: String) -> FileError {
+        self.error_at(Some(self.line_of(&self.row)), message)
+    }
+
+    pub(super) fn header_error(&self, message: String) -> FileError {
+        self.error_at(Some(self.header_line), message)
+    }
+
+    pub(super) fn error_at(&self, line: Option<u64>, message: impl Into<String>) -> FileError {
+        FileError::new(&self.file, line, message)
+    }
+
+    /// Returns the line number of `row`. If empty lines precede the row, the CSV reader reports the position of the
+    /// first of them, so their number is added.
+    fn line_of(&self, row: &StringRecord) -> u64 {
+        let Some(position) = row.position() else { return 0 };
+        let rest = self.text.get(position.byte() as usize..).unwrap_or_default();
+        position.line() + rest.iter().take_while(|byte| **byte == b'\n').count() as u64
+    }
+}
+
+/// Whether two column names are equal, ignoring case and treating spaces and hyphens as underscores.
+pub(super) fn is_same(a: &str, b: &str) -> bool {
+    let plain = |name: &str| name.to_lowercase().replace([' ', '-'], "_");
+    plain(a) == plain(b)
+}
+
+fn reader(text: &Arc<[u8]>, delimiter: u8) -> Reader<Cursor<Arc<[u8]>>> {
+    let mut builder = csv::ReaderBuilder::new();
+    builder.trim(csv::Trim::All).has_headers(false).flexible(true).delimiter(delimiter);
+    builder.from_reader(Cursor::new(Arc::clone(text)))
+}
+
+/// The number of cells in `row`, without the empty ones at its end.
+fn filled(row: &StringRecord) -> usize {
+    row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count()
+}
+
+/// Whether a row has no values: it is empty, a comment, or Excel's `sep=` line.
+pub(super) fn is_blank(row: &StringRecord) -> bool {
+    row.iter().all(str::is_empty) || row[0].starts_with("# ") || row[0].starts_with("sep=")
+}
