@@ -120,14 +120,24 @@ impl<'a> Estimation<'a> {
         Some((row.cause.to_owned(), row.at.clone()))
     }
 
-    /// The evidence of `estimate`, with the gaps that its faults expose, and at the ends of the scenario's unknowns.
-    /// Returns `None` if `stop` was set.
+    /// The evidence of `estimate`, with the gaps that its faults expose, the data that is lost while the system starts,
+    /// and the results at the ends of the scenario's unknowns. Returns `None` if `stop` was set.
     pub fn evidence(self, estimate: &Estimate<'_>, stop: &AtomicBool) -> Option<Evidence> {
         let mut evidence = self.partial_evidence(estimate);
         for drill in estimate.drills(stop).iter().filter(|_| self.replication == 0) {
             let finished = run::replicate(&drill.scenario, self.inputs, 0, None, &(), stop)?;
             let (_, of_drill) = crate::record::measure(&Layout::of(&drill.scenario), self.inputs, &finished);
             evidence.add_gaps_of(self.scenario, &of_drill);
+        }
+
+        if self.targets.data_losses.iter().any(|loss| loss.harm.is_some()) {
+            let mut start = alerting::undisturbed(self.scenario).expect("the scenario has a fault");
+            start.duration = start.duration.min(estimate.settling_time());
+            start.warm_up = SimDuration::ZERO;
+            start.sample_every = None;
+            let finished = run::replicate(&start, self.inputs, self.replication, None, &(), stop)?;
+            let (values, of_start) = crate::record::measure(&Layout::of(&start), self.inputs, &finished);
+            evidence.add_losses_of_start(&of_start, &self.targets.lost_by_check(&values));
         }
 
         let at_other_values = |scenario: &Scenario, inputs: &Inputs| {

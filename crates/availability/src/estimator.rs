@@ -313,6 +313,11 @@ impl Estimate<'_> {
         Some(Omission::gap("faults", message, "simulate the period with `gameday run --duration`"))
     }
 
+    /// The time in which the system settles after its start. The estimate describes it only from then on.
+    pub fn settling_time(&self) -> SimDuration {
+        self.system.ramp + self.system.warm_up
+    }
+
     /// What the estimate does not cover.
     pub fn omissions(&self) -> Vec<Omission> {
         let mut found = omissions::find(&self.system);

@@ -136,6 +136,9 @@ pub fn explore(
         if finding.is_none() {
             search.scope.gaps.extend(own_failure(search.subject, limits));
         }
+        // A goal that is missed even without faults has left the search, but it still covers its harm.
+        let missed = &search.outcome.missed;
+        search.scope.other_harm.retain(|harm, _| missed.iter().all(|missed| missed.goal.harm() != Some(*harm)));
         search.outcome.finding = finding;
     }
     match search.store_error {

@@ -57,3 +57,51 @@ fn data_that_is_lost_in_the_warm_up_fails_unless_it_is_allowed() {
     scratch.replace("s.ron", "expect:", r#"allow: [Harm("jobs.dead_letters")], expect:"#);
     scratch.expect(0, "run s.ron --no-report");
 }
+
+#[test]
+fn the_cause_of_a_loss_in_the_warm_up_does_not_rest_on_what_happened_later() {
+    let scratch = Scratch::new("warm-up-cause", "s.ron", DROPS);
+    let text = scratch.expect(99, "run s.ron --no-report --reps 1 --set warm_up=1min");
+    assert!(text.contains("Root cause") && text.contains("jobs is at its max_length (5)"), "{text}");
+    assert!(text.contains("--set warm_up=0s") && !text.contains("does not keep up"), "{text}");
+}
+
+/// Messages expire until the cache has filled. The only fault is harmless.
+const COLD: &str = r#"Scenario(
+    name: "cold", duration: "3min", warm_up: "1min",
+    components: { "jobs": Queue(to: "worker/do", message_ttl: "3s"), "prices": Cache(entries: 100, shared: true) },
+    services: {
+        "api": (replicas: 2, endpoints: { "put": [Use(of: "jobs")] }),
+        "worker": (workers: 1, endpoints: { "do": [Use(of: "prices", steps: [Sleep("2s")]), Work("5ms")] }),
+        "help": (replicas: 2, endpoints: { "get": [Work("5ms")] }),
+    },
+    workloads: {
+        "users": (to: "api/put", rate: "5/s", keys: Uniform(keys: 8)),
+        "readers": (to: "help/get", rate: "5/s"),
+    },
+    faults: [(what: Slow(2.0), target: (service: "help"), when: Each(mean: "30d"), lasts: "1min")],
+    expect: [(slo: "users", good: "95%", within: "2s")],
+)"#;
+
+#[test]
+fn an_estimate_counts_the_data_that_is_lost_while_the_system_starts() {
+    let scratch = Scratch::new("warm-up-estimate", "s.ron", COLD);
+    let estimate = "availability s.ron --over 30d";
+    let text = scratch.expect(99, estimate);
+    assert!(text.contains("dead letters of jobs") && text.contains("system starts"), "{text}");
+    scratch.expect(99, "test s.ron --over 30d");
+
+    let limited = |limit| COLD.replace("expect: [", &format!(r#"expect: [(metric: "jobs.expired", below: {limit}), "#));
+    let text = Scratch::new("warm-up-estimate-check", "s.ron", &limited(5)).expect(99, estimate);
+    assert!(text.starts_with("FAIL"), "{text}");
+
+    scratch.replace("s.ron", "expect:", r#"allow: [Harm("jobs.dead_letters")], expect:"#);
+    scratch.expect(0, estimate);
+}
+
+#[test]
+fn a_goal_that_is_missed_without_faults_still_covers_its_harm() {
+    let scratch = Scratch::new("warm-up-search", "s.ron", COLD);
+    let text = scratch.expect(99, "search s.ron --runs 8");
+    assert!(text.contains("dead letters") && !text.contains("no goal covers"), "{text}");
+}

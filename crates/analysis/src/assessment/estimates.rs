@@ -9,6 +9,8 @@ use sim_core::miss::Miss;
 use sim_core::results::{Check, Verdict};
 use sim_core::stats::mean;
 
+use super::accepted_harm::how_to_accept;
+use super::evidence::IncidentRecord;
 use super::gap_exposure::{ExposedGap, TOO_SHORT};
 use super::{AssessedCheck, CheckId, Evidence, demands_hash};
 use crate::metrics::check_samples::{CheckSample, Rule};
@@ -41,6 +43,37 @@ impl Evidence {
     /// Adds that `store` has violated its consistency guarantees.
     pub(crate) fn add_violation(&mut self, store: &str, description: String) {
         self.violations.push((store.to_owned(), description));
+    }
+
+    /// Adds the data that an ordinary run has lost from its `start` until the system had settled, such as messages that
+    /// expired behind a cold cache. `lost_by_check` has the amount that each check counts.
+    pub(crate) fn add_losses_of_start(&mut self, start: &Evidence, lost_by_check: &[f64]) {
+        for (check, lost) in self.checks.iter_mut().zip(lost_by_check) {
+            if let Some(estimated) = &mut check.estimated {
+                estimated.offset += lost;
+            }
+        }
+
+        let findings = self.findings.get_or_insert_default();
+        if let Some(reason) = &start.incomplete {
+            let message = format!("the start of the system could not be simulated, and may lose data: {reason}");
+            findings.push(Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, message, String::new()));
+        }
+        for IncidentRecord { harm, subject, is_allowed, .. } in &start.incidents {
+            let is_reported =
+                |own: &Condition| own.harm == Some(*harm) && own.subject == *subject && own.verdict == Verdict::Fail;
+            if !harm.is_permanent() || *is_allowed || findings.iter().any(is_reported) {
+                continue;
+            }
+            let message = format!(
+                "{} of {subject}: this harm cannot be undone, and occurs while the system starts",
+                harm.label()
+            );
+            let help = how_to_accept(*harm, Some(subject));
+            let mut condition = Condition::new(ConditionKind::Unrecovered, subject, Verdict::Fail, message, help);
+            condition.harm = Some(*harm);
+            findings.push(condition);
+        }
     }
 
     /// Adds what an ordinary run of one fault of `scenario` has shown, and episodes do not look for.

@@ -161,6 +161,17 @@ impl Targets {
         samples.collect()
     }
 
+    /// For each check, the lost data that it counts in the `values` of a plain run.
+    pub(super) fn lost_by_check(&self, values: &[MetricValue]) -> Vec<f64> {
+        let lost = |quantity: &Quantity| {
+            let counters = || self.counters.iter().filter(|counter| quantity.indicators.contains(&counter.indicator));
+            let of_components = values.iter().filter(|value| value.metric.kind == "component");
+            let counted = of_components.filter(|value| counters().any(|counter| counter.is_part_of(&value.metric)));
+            counted.map(|value| value.value).sum()
+        };
+        self.checks.iter().map(|(_, quantity)| quantity.as_ref().map_or(0.0, lost)).collect()
+    }
+
     /// Replaces each of the `values` that has an estimate.
     pub(super) fn replace_metrics(&self, layout: &Layout<'_>, estimate: &Estimate<'_>, values: &mut [MetricValue]) {
         for value in values {

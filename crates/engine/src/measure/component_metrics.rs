@@ -28,6 +28,8 @@ pub struct ReadingMeter {
     /// Whether the metric counts harm that cannot be undone. Such harm outlasts the warm-up, so the events of the
     /// warm-up count in the first sampling interval after it.
     is_permanent_harm: bool,
+    /// How many of those events belong to the warm-up.
+    pub harm_in_warm_up: u64,
 }
 
 /// A weighted sum of values. For a gauge, a value's weight is how long it lasted. For other metrics, each value has a
@@ -90,6 +92,7 @@ impl ReadingMeter {
             steps: Vec::new(),
             warm_up: Vec::new(),
             is_permanent_harm: false,
+            harm_in_warm_up: 0,
         }
     }
 
@@ -145,6 +148,7 @@ impl ReadingMeter {
     /// Ends a sampling interval. `is_measured` is false if the interval is part of the warm-up.
     pub(super) fn end_step(&mut self, now: Time, is_measured: bool) {
         if self.is_permanent_harm && !is_measured {
+            self.harm_in_warm_up = self.now.sum as u64;
             return;
         }
 

@@ -15,6 +15,7 @@ mod repeated_operations;
 
 use std::ops::Range;
 
+use models::component::HarmSignal;
 use models::requests::attribution::{Held, Part};
 use models::requests::plan::SiteId;
 use sim_core::cause_kind::CauseKind;
@@ -49,7 +50,7 @@ pub(super) fn explain(analysis: &mut Analysis<'_>, replication: &Replication, in
     let start = analysis.during.start.min(steps - 1);
     analysis.during = start..analysis.during.end.max(start + 1);
     let component = || layout.component(&incident.subject);
-    match incident.harm() {
+    let chain = match incident.harm() {
         Harm::Backlog => {
             // Analyse only up to the backlog's peak, because the cause may be gone while the backlog drains.
             let peak = analysis.step_at(incident.worst.1) + PEAK_STEPS;
@@ -68,7 +69,19 @@ pub(super) fn explain(analysis: &mut Analysis<'_>, replication: &Replication, in
         Harm::BlockedDrain => analysis.why_drain_is_blocked(replication, incident),
         Harm::BlockedRollout => analysis.why_rollout_is_blocked(replication, incident),
         _ => Chain::default(),
+    };
+
+    if incident.harm().is_permanent() && start == 0 && analysis.is_mostly_from_warm_up(incident) {
+        return only_the_direct_cause(chain);
     }
+    chain
+}
+
+/// Calls and resources are not measured during the warm-up, so deeper causes would rest on what happened later.
+fn only_the_direct_cause((why, _): Chain) -> Chain {
+    let Some(direct) = why.chain.into_iter().next() else { return Chain::default() };
+    let note = "this happened during the warm-up; `--set warm_up=0s` shows the deeper cause".to_owned();
+    Finding { cause: Cause { evidence: Vec::new(), is_certain: false, ..direct }, at: None }.noting(note).root()
 }
 
 /// A cause in a causal chain, before any deeper cause has been attached to it.
@@ -117,6 +130,21 @@ impl Finding {
 impl Analysis<'_> {
     fn found(&self, kind: CauseKind, at: Part, claim: String) -> Finding {
         Finding { cause: self.finding(kind, at, claim, Vec::new()), at: Some(at) }
+    }
+
+    /// Whether most of an `incident` that cannot be undone happened before the measurements began.
+    fn is_mostly_from_warm_up(&self, incident: &DegradedPeriod) -> bool {
+        let id = self.layout.component(&incident.subject);
+        let mut early = 0;
+        for signal in self.settings_of(id).1.harms() {
+            if let HarmSignal::Every { harm, events, .. } = signal
+                && harm == incident.harm()
+            {
+                let meters = events.iter().flat_map(|name| self.readings_of(id).meters(name));
+                early += meters.map(|meter| meter.harm_in_warm_up).sum::<u64>();
+            }
+        }
+        2 * early > incident.size()
     }
 
     /// A copy of this analysis whose period starts `seconds` earlier.
