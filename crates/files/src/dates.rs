@@ -45,7 +45,8 @@ impl Moment {
             return None;
         }
 
-        let mut zone = rest.0.trim_ascii();
+        // Browsers put a narrow no-break space before "AM".
+        let mut zone = str::from_utf8(rest.0).ok()?.trim().as_bytes();
         if let [half @ (b'A' | b'a' | b'P' | b'p'), b'M' | b'm', after @ ..] = zone {
             hour = hour % 12 + if half.eq_ignore_ascii_case(&b'P') { 12 } else { 0 };
             zone = after.trim_ascii();

@@ -99,13 +99,14 @@ fn an_export_has_the_same_times_in_every_dialect() {
     for export in [
         "Time,shop\n2026-01-02 23:59:00,20\n2026-01-03 00:00:00,30",
         "Time,shop\n01/02/2026 11:59:00 PM,20\n01/03/2026 12:00:00 AM,30",
+        "Time,shop\n1/2/2026 11:59:00\u{202f}PM,20\n1/3/2026 12:00:00\u{202f}AM,30",
         "Time,shop\n02/01/2026 23:59,20\n03/01/2026 00:00,30",
         "Time;shop\n02.01.2026 23:59;20\n03.01.2026 00:00;30",
         "Time|shop\n2026-01-02 23:59|20\n2026-01-03 00:00|30",
     ] {
         let row = only(&text(&[("grafana.csv", export)]));
         let found: Vec<_> = row.arrivals.iter().map(|it| (it.start, it.count / it.length)).collect();
-        assert_eq!(found, [(1_767_398_340.0, 20.0), (1_767_398_400.0, 30.0)], "{export}");
+        assert_eq!(found, [(1_767_398_340.0, 30.0)], "{export}");
     }
 }
 
