@@ -33,7 +33,7 @@ mod other_packages {
 
 #[test]
 fn the_methods_of_gameday_work_together() -> Result<(), Error> {
-    let scenario = Scenario::load("hello")?.set("duration", "70s");
+    let scenario = Scenario::load("hello")?.set("duration", "20min");
     let run = scenario.run()?;
     assert_eq!(run.verdict(), scenario.run_sampled()?.verdict());
     assert!(run.metric("error_rate")?.value < 1.0);
@@ -54,7 +54,7 @@ fn the_functions_of_scenarios_work_together() {
     let read = scenarios::schema::Scenario::from_source(&source).unwrap();
     let _ = (scenarios::inputs::Inputs::read, models::world::World::set_balancer);
 
-    let loaded = scenarios::load("hello", &["duration=70s".to_owned()]).unwrap();
+    let loaded = scenarios::load("hello", &[]).unwrap();
     assert!(loaded.written().contains(&read.name));
 
     let never_stop = AtomicBool::new(false);

@@ -54,10 +54,13 @@ fn parts(weighted: &[(f64, f64)]) -> Vec<f64> {
 /// Builds a latency summary from individual request durations. Returns `None` if `values` is empty.
 pub(crate) fn latency(values: Vec<f64>, source: &str) -> Option<Latency> {
     let values = sorted(values);
-    let mut latency = Latency::default();
-    latency.quantile_bounds = [0.5, 0.95, 0.99].map(|share| Some((quantile(&values, share), quantile(&values, share))));
-    (latency.samples, latency.count, latency.mean) = (condensed(&values), values.len() as f64, mean(&values));
-    source.clone_into(&mut latency.source);
+    let latency = Latency {
+        quantile_bounds: [0.5, 0.95, 0.99].map(|share| Some((quantile(&values, share), quantile(&values, share)))),
+        samples: condensed(&values),
+        count: values.len() as f64,
+        mean: mean(&values),
+        source: source.to_owned(),
+    };
     (!values.is_empty()).then_some(latency)
 }
 

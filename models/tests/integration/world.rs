@@ -11,8 +11,8 @@ use models::place::{Place, RegionId};
 use models::policy::concurrency::{Estimator, Vegas};
 use models::policy::limit::{LeakyBucket, Limiter};
 use models::policy::{
-    AdaptiveConcurrency, AdaptiveTimeout, Admit, Bulkhead, CallContext, CallPolicy, CircuitBreaker, Deadline, Hedge,
-    Jitter, Policy, RateLimit, Retry, Settle, Timeout, Window,
+    AdaptiveConcurrency, AdaptiveTimeout, Admit, Bulkhead, CallContext, CallPolicy, CircuitBreaker, ConnectTimeout,
+    Deadline, Hedge, Jitter, Policy, RateLimit, Retry, Settle, Timeout, Window,
 };
 use models::requests::plan::{Plan, SiteId, Step, Wanted};
 use models::requests::workload::{ArrivalStream, Shares, Source, Workload};
@@ -349,6 +349,7 @@ fn every_call_admitted_by_a_policy_is_completed_or_cancelled_exactly_once() {
     let samples = [
         CallPolicy::Timeout(Timeout(SimDuration::from_millis(170))),
         CallPolicy::Deadline(Deadline(SimDuration::from_millis(230))),
+        CallPolicy::ConnectTimeout(ConnectTimeout { after: SimDuration::from_millis(50) }),
         retry(3, SimDuration::from_millis(15)),
         retry(2, SimDuration::ZERO),
         CallPolicy::Hedge(Hedge {

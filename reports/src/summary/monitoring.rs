@@ -15,8 +15,8 @@ const SILENT: &str = "Alerts that did not fire";
 pub(crate) fn sentences(results: &Results) -> Vec<String> {
     let rules = &results.logs.alert_rules;
     let gaps =
-        [false_alerts(results), traced(results), broken_traces(results), lost_logs(results), flaws(results, &rules)];
-    outcomes(results, &rules).into_iter().chain(gaps.into_iter().flatten()).collect()
+        [false_alerts(results), traced(results), broken_traces(results), lost_logs(results), flaws(results, rules)];
+    outcomes(results, rules).into_iter().chain(gaps.into_iter().flatten()).collect()
 }
 
 /// The display label of an outcome.

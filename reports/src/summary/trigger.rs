@@ -45,7 +45,7 @@ pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
         false => list(PRECEDED_BY, Role::Suspect, &name, caveat),
     };
     let facts = [
-        conclusion(&found).map(|text| ("Trigger", text)),
+        conclusion(found).map(|text| ("Trigger", text)),
         suspects,
         list("Made worse by", Role::Aggravates, &with_effect, ""),
         list("Ruled out", Role::Refuted, &name, ": the incident also occurs without it"),

@@ -14,12 +14,12 @@ use crate::exit::Exit;
 use crate::progress::StepReporter;
 
 pub(super) fn options(args: &ImportArgs, window: Option<Range<f64>>) -> Options {
-    let mut options = Options::default();
-    options.window = window;
-    options.sample_ratio = args.sample_ratio;
-    options.duration_unit = args.duration_unit.map(DurationUnit::seconds);
-    options.log_format.clone_from(&args.log_format);
-    options
+    Options {
+        window,
+        sample_ratio: args.sample_ratio,
+        duration_unit: args.duration_unit.map(DurationUnit::seconds),
+        log_format: args.log_format.clone(),
+    }
 }
 
 /// Fits the scenario `source` to the recorded telemetry. `summary` is the import summary, if this command also imported

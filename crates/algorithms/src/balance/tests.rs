@@ -621,7 +621,7 @@ fn invalid_balancer_settings_are_rejected() {
         "Tiers([(balancer: Geographic(inner: Tiers([()])))])",
     ]
     .iter()
-    .map(|text| format!("{text}: {}\n", parse(text).validate().expect_err(text).to_string()))
+    .map(|text| format!("{text}: {}\n", parse(text).validate().expect_err(text)))
     .collect();
     insta::assert_snapshot!(errors, @r#"
     PowerOfChoices(choices: 0): choices must be from 1 to 16, found 0

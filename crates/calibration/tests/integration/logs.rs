@@ -87,8 +87,7 @@ fn trailing_byte_counts_are_not_parsed_as_durations() {
 fn assumed_duration_unit_is_reported_and_can_be_overridden() {
     let line = |_, time: &str| format!(r#"{{"timestamp":"2026-01-05T{time}Z","path":"/","status":200,"duration":40}}"#);
     assert!(check(line, 40.0, 0.0).reports("--duration-unit"));
-    let mut options = Options::default();
-    options.duration_unit = Some(1e-6);
+    let options = Options { duration_unit: Some(1e-6), ..Options::default() };
     near(calibrate_with(options, SHOP, &[&log(10, 60, line)]).run(10).clients("mean"), 0.04, 0.05);
 }
 

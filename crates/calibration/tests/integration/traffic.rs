@@ -59,8 +59,7 @@ fn head_sample(by_id: bool) -> String {
 
 #[test]
 fn full_request_rate_is_recovered_from_head_sampled_traces() {
-    let mut options = Options::default();
-    options.sample_ratio = Some(0.1);
+    let options = Options { sample_ratio: Some(0.1), ..Options::default() };
     near(calibrate_with(options, EMPTY, &[&head_sample(false)]).rate(), 50.0, 0.05);
     near(calibrate(EMPTY, &[&head_sample(true)]).rate(), 50.0, 0.05);
     let requests = log(50, 120, |_, time| combined(time, "GET /page", 200, "0.020"));

@@ -195,15 +195,21 @@ impl Assembly<'_> {
     }
 
     fn signal_view(&self, SourcedSignal { source, signal, average, .. }: &SourcedSignal<'_>) -> SignalView {
-        let mut view = SignalView::default();
-        view.through = source.service.as_ref().map(|name| self.layout.service(name));
-        (view.age, view.target, view.is_missing_zero) = (source.age, *average, source.missing_as_zero);
-        view.is_undelivered = source.counts == CountedMessages::Undelivered;
-        view.fallback = source.fallback.map(|fallback| (fallback.failures, fallback.replicas));
-        if let (CountedMessages::UpToPartitions, Some(Signal::Waiting(name))) = (source.counts, signal) {
-            view.replicas_max = self.scenario.components[name].properties().partitions();
+        let replicas_max = match (source.counts, signal) {
+            (CountedMessages::UpToPartitions, Some(Signal::Waiting(name))) => {
+                self.scenario.components[name].properties().partitions()
+            }
+            _ => None,
+        };
+        SignalView {
+            through: source.service.as_ref().map(|name| self.layout.service(name)),
+            age: source.age,
+            is_undelivered: source.counts == CountedMessages::Undelivered,
+            target: *average,
+            replicas_max,
+            is_missing_zero: source.missing_as_zero,
+            fallback: source.fallback.map(|fallback| (fallback.failures, fallback.replicas)),
         }
-        view
     }
 
     fn source(&self, signal: &Signal, own: ServiceId) -> Source {

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use gameday_loader::text::Source;
 use gameday_test_support::WrittenTables;
+use sim_core::cause_kind::CauseKind;
 use sim_core::results::Results;
 use sim_core::{Draw, RequestRng};
 
@@ -150,7 +151,8 @@ fn harm(results: &Results) -> u64 {
 }
 
 fn root_cause(results: &Results) -> String {
-    format!("{:?}", results.troubles.first().and_then(|incident| incident.why.chain.last()))
+    let root = results.troubles.first().and_then(|incident| incident.why.chain.last());
+    format!("{:?}", root.map(|cause| (cause.kind.label(), cause)))
 }
 
 #[test]
@@ -233,7 +235,7 @@ fn a_fault_stays_the_root_cause_beside_an_autoscaler() {
     let results = simulate(&format!(
         r#"{fields}, faults: [(what: Slow(5.0), target: (service: "api"), when: At("5min"), lasts: "5min")]"#
     ));
-    assert!(root_cause(&results).contains("slow server"), "{}", root_cause(&results));
+    assert_eq!(results.troubles[0].why.chain.last().map(|cause| cause.kind), Some(CauseKind::SlowServer));
 }
 
 #[test]

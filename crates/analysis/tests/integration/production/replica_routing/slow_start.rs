@@ -32,8 +32,7 @@ fn share(balancer: &Balancer, settings: SlowStart, age: u64) -> f64 {
 #[test]
 fn weights_follow_envoys_formula() {
     let round_robin = Balancer::RoundRobin(Default::default());
-    let mut aggressive = SlowStart::default();
-    aggressive.aggression = 2.0;
+    let aggressive = SlowStart { aggression: 2.0, ..SlowStart::default() };
     let linear = SlowStart::default();
     for (settings, age, weight) in
         [(linear, 0, 0.1), (linear, 15, 0.25), (linear, 30, 0.5), (linear, 90, 1.0), (aggressive, 15, 0.5)]
