@@ -7,6 +7,7 @@ mod audit;
 mod availability;
 mod capacity;
 mod command_groups;
+mod execution;
 mod gate;
 mod help_examples;
 mod import;
@@ -16,7 +17,7 @@ mod study;
 mod suite;
 mod verify;
 
-use std::num::{NonZeroU32, NonZeroUsize};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 #[cfg(feature = "mcp")]
@@ -31,6 +32,7 @@ use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 pub(crate) use command_groups::command;
+pub(crate) use execution::{Execution, ProgressStyle, Sharing, Threads, TimeLimit, Trials};
 use gameday_syntax::composition::Combination;
 pub(crate) use gate::Gate;
 pub(crate) use render::RenderOptions;
@@ -159,18 +161,6 @@ pub(crate) enum CliCommand {
     Page(PageArgs),
 }
 
-/// `--threads` may be at most this many per CPU. More threads use memory without speeding anything up.
-const THREADS_PER_CPU: usize = 8;
-
-fn threads(text: &str) -> Result<NonZeroUsize, String> {
-    let threads: NonZeroUsize = text.parse().map_err(|_| "must be an integer of at least 1".to_owned())?;
-    let most = THREADS_PER_CPU * std::thread::available_parallelism().map_or(1, usize::from);
-    if threads.get() > most {
-        return Err(format!("must be at most {most} ({THREADS_PER_CPU} per CPU)"));
-    }
-    Ok(threads)
-}
-
 fn replication(text: &str) -> Result<NonZeroU32, &'static str> {
     text.parse().map_err(|_| "must be the number of a replication; the first is 1")
 }
@@ -182,26 +172,14 @@ pub(crate) enum Format {
     Json,
 }
 
-/// How to show progress.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ProgressStyle {
-    /// A progress bar on a terminal, otherwise plain lines
-    Auto,
-    /// Plain lines
-    Plain,
-    /// No progress output
-    None,
-}
-
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
     /// Scenario file or built-in name (see `gameday list`); - reads standard input, with data files relative to the
     /// current folder
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     /// Exact number of replications; `auto` runs as many as `gameday test` [default: the verdict gets as many as about
     /// 2 s of CPU time allow]
     #[arg(help_heading = RUNS, long, value_name = "N|auto")]
@@ -235,12 +213,8 @@ pub(crate) struct RunArgs {
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Number of threads that run replications [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
     /// Additional formats to write to the results folder, separated by commas
     #[arg(help_heading = RESULTS, long, value_name = "FORMATS", value_delimiter = ',')]
     #[arg(value_parser = EnumValueParser::<Export>::new().try_map(export))]
@@ -308,7 +282,7 @@ impl RunArgs {
     /// last so that they take precedence.
     pub(crate) fn all_overrides(&self) -> Vec<String> {
         let own = [
-            self.seed.map(|seed| format!("seed={seed}")),
+            self.seed.setting(),
             self.reps.and_then(Repetitions::times).map(|reps| format!("replications={reps}")),
             self.duration.map(|duration| format!("duration=\"{duration}\"")),
             (!self.rules.is_empty()).then(|| {
@@ -325,6 +299,20 @@ impl RunArgs {
             }),
         ];
         self.overrides.all().into_iter().chain(own.into_iter().flatten()).collect()
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Seed {
+    /// Random seed (overrides the scenario)
+    #[arg(help_heading = RUNS, id = "seed", long = "seed", value_name = "N")]
+    pub(crate) number: Option<u64>,
+}
+
+impl Seed {
+    /// The option as a value of `--set`.
+    pub(crate) fn setting(&self) -> Option<String> {
+        self.number.map(|seed| format!("seed={seed}"))
     }
 }
 
@@ -399,9 +387,8 @@ pub(crate) struct PlayArgs {
     /// Play this replication, counted from 1 [default: the first]
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = replication)]
     pub(crate) replication: Option<NonZeroU32>,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
 }
@@ -434,9 +421,8 @@ pub(crate) struct SnapshotArgs {
     /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
-    /// Number of threads that run replications [default: one per CPU]
-    #[arg(long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) threads: Threads,
 }
 
 #[derive(Debug, Args)]

@@ -47,6 +47,7 @@ mod study;
 mod targets;
 mod text_table;
 mod threads;
+mod trials;
 mod whole_file;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};

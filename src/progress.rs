@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use gameday_analysis::run::Progress;
+use gameday_analysis::Progress;
 use indicatif::{ProgressBar, ProgressStyle as BarStyle};
 
 use crate::args::ProgressStyle;
@@ -16,9 +16,8 @@ pub(crate) struct Reporter {
 }
 
 struct State {
-    /// The completed fraction and the event count of each replication.
-    replications: Vec<(f64, u64)>,
-    /// The sums of those fractions and counts.
+    planned: usize,
+    /// The number of completed replications, with the fractions of those that are running.
     done: f64,
     events: u64,
     begun: Instant,
@@ -40,8 +39,8 @@ impl Reporter {
             ProgressStyle::Auto if io::stderr().is_terminal() => Display::Bar(bar()),
             ProgressStyle::Auto | ProgressStyle::Plain => Display::Plain(Pace::default()),
         };
-        let replications = vec![(0.0, 0); replications as usize];
-        Reporter { state: Mutex::new(State { replications, done: 0.0, events: 0, begun: Instant::now(), display }) }
+        let planned = replications as usize;
+        Reporter { state: Mutex::new(State { planned, done: 0.0, events: 0, begun: Instant::now(), display }) }
     }
 
     /// Clears the progress bar.
@@ -56,21 +55,20 @@ impl Reporter {
 }
 
 impl Progress for Reporter {
-    fn planned(&self, replications: u32) {
+    fn replanned(&self, replications: usize) {
         let Ok(mut state) = self.state.lock() else { return };
-        state.replications.resize(replications as usize, (0.0, 0));
+        state.planned = replications;
         if let Display::Plain(pace) = &mut state.display {
             pace.tenths = 0;
         }
     }
 
-    fn advanced(&self, replication: u32, share: f64, events: u64) {
+    fn advanced(&self, share: f64, events: u64) {
         let Ok(mut state) = self.state.lock() else { return };
-        let before = std::mem::replace(&mut state.replications[replication as usize], (share, events));
-        state.done += share - before.0;
-        state.events = state.events + events - before.1;
+        state.done += share;
+        state.events += events;
 
-        let planned = state.replications.len();
+        let planned = state.planned;
         let share = state.done / planned as f64;
         let mut message = format!("{} events", millions(state.events));
         if planned > 1 {
@@ -186,7 +184,7 @@ impl StudyReporter {
     }
 }
 
-impl gameday_studies::study::Progress for StudyReporter {
+impl Progress for StudyReporter {
     fn planned(&self, cells: usize) {
         if let Ok(mut state) = self.state.lock() {
             state.planned += cells;

@@ -1,11 +1,12 @@
 //! Starts the threads that run simulations.
 
 use std::error::Error;
-use std::num::NonZeroUsize;
 use std::{panic, thread};
 
 use anyhow::Context;
 use rayon::{ThreadPool, ThreadPoolBuilder};
+
+use crate::args::Threads;
 
 /// The stack size of a thread that can run a script, in bytes. Only the part that is used takes memory.
 ///
@@ -14,8 +15,8 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 pub(crate) const STACK_BYTES: usize = 64 << 20;
 
 /// Creates a thread pool of the given size, or with one thread per CPU.
-pub(crate) fn pool(wanted: Option<NonZeroUsize>) -> anyhow::Result<ThreadPool> {
-    let builder = ThreadPoolBuilder::new().num_threads(wanted.map_or(0, usize::from)).stack_size(STACK_BYTES);
+pub(crate) fn pool(wanted: &Threads) -> anyhow::Result<ThreadPool> {
+    let builder = ThreadPoolBuilder::new().num_threads(wanted.count.map_or(0, usize::from)).stack_size(STACK_BYTES);
     builder.build().context("cannot start threads")
 }
 

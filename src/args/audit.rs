@@ -1,13 +1,10 @@
 //! Arguments of `audit`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
-use sim_core::SimDuration;
 
-use super::study::budget;
-use super::{CHECKS, Gate, Overrides, ProgressStyle, RESULTS, RUNS, RenderOptions, ReviewFormat, WORK, threads};
+use super::{CHECKS, Gate, Overrides, RESULTS, RUNS, RenderOptions, ReviewFormat, Seed, Trials};
 
 #[derive(Debug, Args)]
 pub(crate) struct AuditArgs {
@@ -23,9 +20,8 @@ pub(crate) struct AuditArgs {
     /// Rates, service times, calls and SLOs that replace the guesses (see `import --write-assumptions`)
     #[arg(help_heading = RUNS, long, value_name = "FILE")]
     pub(crate) assume: Option<String>,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Maximum number of seeds per drill, at least 10; they are added until its result is clear
@@ -47,20 +43,6 @@ pub(crate) struct AuditArgs {
     pub(crate) gate: Gate,
     #[command(flatten)]
     pub(crate) render: RenderOptions,
-    /// Wall-clock time limit for the whole command; when it expires, the results so far are reported
-    #[arg(help_heading = WORK, long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
-    pub(crate) budget: SimDuration,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Share the work with other processes that run the same command with the same --out folder
-    #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
-    #[arg(requires = "out", conflicts_with = "budget")]
-    pub(crate) shard: Option<String>,
-    /// Simulate everything in full, even where that cannot change the answer
-    #[arg(help_heading = WORK, long)]
-    pub(crate) no_shortcuts: bool,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) trials: Trials,
 }

@@ -1,14 +1,13 @@
 //! Arguments of `availability`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
 use sim_core::{Ratio, SimDuration};
 
 use super::capacity::width;
-use super::study::{STATISTICS, budget};
-use super::{CHECKS, Format, Gate, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
+use super::study::STATISTICS;
+use super::{CHECKS, Execution, Format, Gate, Overrides, RESULTS, RUNS, Seed, TimeLimit, positive_duration};
 
 #[derive(Debug, Args)]
 pub(crate) struct AvailabilityArgs {
@@ -16,11 +15,10 @@ pub(crate) struct AvailabilityArgs {
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
     /// Period over which availability is estimated [default: the scenario's `estimate_over`, or 1y]
-    #[arg(help_heading = RUNS, long, value_name = "DURATION", value_parser = budget)]
+    #[arg(help_heading = RUNS, long, value_name = "DURATION", value_parser = positive_duration)]
     pub(crate) over: Option<SimDuration>,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Target half-width of the interval, relative to the downtime [default: 15%, with a limit on the work]
@@ -37,22 +35,17 @@ pub(crate) struct AvailabilityArgs {
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// Wall-clock time limit for the whole command; when it expires, the results so far are reported
-    #[arg(help_heading = WORK, long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
-    pub(crate) budget: SimDuration,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) limit: TimeLimit,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
 }
 
 /// The option with which other commands judge by an estimate.
 #[derive(Debug, Args)]
 pub(crate) struct Over {
     /// Judge the SLOs by their estimate over this period, such as 1y, as `gameday availability` does
-    #[arg(help_heading = CHECKS, long, value_name = "DURATION", value_parser = budget)]
+    #[arg(help_heading = CHECKS, long, value_name = "DURATION", value_parser = positive_duration)]
     over: Option<SimDuration>,
 }
 

@@ -1,14 +1,13 @@
 //! Arguments of `capacity`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use gameday_capacity::Target;
-use sim_core::{Ratio, SimDuration};
+use sim_core::Ratio;
 
-use super::study::{Repetitions, STATISTICS, budget};
-use super::{Format, Gate, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
+use super::study::{Repetitions, STATISTICS};
+use super::{Format, Gate, Overrides, RESULTS, Seed, Trials};
 
 const QUESTION: &str = "Question";
 
@@ -26,9 +25,8 @@ pub(crate) struct CapacityArgs {
     /// Find the cheapest sizes for this load: a multiple of today's, such as 3x, or a rate, such as 500/s
     #[arg(help_heading = QUESTION, id = "for", long = "for", value_name = "LOAD")]
     pub(crate) target: Option<Target>,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Replications per load; `auto` adds them until the interval is narrow enough
@@ -51,22 +49,8 @@ pub(crate) struct CapacityArgs {
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// Wall-clock time limit for the whole command; when it expires, the results so far are reported
-    #[arg(help_heading = WORK, long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
-    pub(crate) budget: SimDuration,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Share the work with other processes that run the same command with the same --out folder
-    #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
-    #[arg(requires = "out", conflicts_with = "budget")]
-    pub(crate) shard: Option<String>,
-    /// Simulate everything in full, even where that cannot change the answer
-    #[arg(help_heading = WORK, long)]
-    pub(crate) no_shortcuts: bool,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) trials: Trials,
 }
 
 /// The unit of infrastructure whose loss the system must survive, as given by `--survive`.

@@ -1,6 +1,5 @@
 //! Arguments of the subcommands that run many simulations: `sweep`, `merge`, `compare`, `advise` and `search`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -8,7 +7,10 @@ use clap::Args;
 use gameday_studies::study::{Design, Share, WarmUp};
 use sim_core::{Ratio, SimDuration};
 
-use super::{CHECKS, Format, Gate, Overrides, ProgressStyle, RESULTS, RUNS, Selection, WORK, threads};
+use super::{
+    CHECKS, Execution, Format, Gate, Overrides, RESULTS, RUNS, Seed, Selection, Sharing, TimeLimit, WORK,
+    positive_duration,
+};
 
 const GOALS: &str = "Metrics and goals";
 pub(super) const STATISTICS: &str = "Statistics";
@@ -48,12 +50,8 @@ pub(crate) struct StudyArgs {
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
 }
 
 #[derive(Debug, Args)]
@@ -146,13 +144,13 @@ pub(crate) struct CompareArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("shard", |shard| shard.requires("runs")))]
 pub(crate) struct AdviseArgs {
     /// Scenario file or built-in name
     #[arg(value_name = "FILE")]
     pub(crate) file: String,
-    /// Wall-clock time limit for the whole command; when it expires, the results so far are reported
-    #[arg(long, value_name = "DURATION", default_value = "10min", value_parser = budget)]
-    pub(crate) budget: SimDuration,
+    #[command(flatten)]
+    pub(crate) limit: TimeLimit,
     /// Maximum number of runs, besides those that confirm the answer [default: about half a CPU minute, or a few
     /// minutes if that finds no fix]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -169,7 +167,7 @@ pub(crate) struct AdviseArgs {
     #[arg(long, value_name = "LIMIT")]
     pub(crate) subject_to: Vec<String>,
     /// Rank the changes by the downtime that they save over this period, such as 1y, and by their cost in it
-    #[arg(long, value_name = "DURATION", value_parser = budget)]
+    #[arg(long, value_name = "DURATION", value_parser = positive_duration)]
     #[arg(conflicts_with_all = ["runs", "goal", "subject_to", "out", "shard"])]
     pub(crate) over: Option<SimDuration>,
     /// Exit with code 99 unless the scenario passes with the top change, or needs none
@@ -186,19 +184,14 @@ pub(crate) struct AdviseArgs {
     /// Output format
     #[arg(long, default_value = "human")]
     pub(crate) format: Format,
-    /// Progress display
-    #[arg(long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Share the work with other processes that run the same command with the same --out folder
-    #[arg(long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
-    #[arg(requires_all = ["out", "runs"], conflicts_with = "budget")]
-    pub(crate) shard: Option<String>,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) sharing: Sharing,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
 }
 
 #[derive(Debug, Args)]
+#[command(mut_arg("shard", |shard| shard.requires("runs")))]
 pub(crate) struct SearchArgs {
     /// Scenario file or built-in name; its `search` section limits the faults to try
     #[arg(value_name = "FILE")]
@@ -208,7 +201,7 @@ pub(crate) struct SearchArgs {
     #[arg(help_heading = GOALS, long, value_name = "GOAL")]
     pub(crate) expect: Vec<String>,
     /// Wall-clock time limit for the whole command [default: 10min, unless --runs is given]
-    #[arg(help_heading = RUNS, long, value_name = "DURATION", value_parser = budget)]
+    #[arg(help_heading = RUNS, long, value_name = "DURATION", value_parser = positive_duration)]
     pub(crate) budget: Option<SimDuration>,
     /// Maximum number of runs [default: 300, unless --budget is given]
     #[arg(help_heading = RUNS, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -216,9 +209,8 @@ pub(crate) struct SearchArgs {
     /// Mutate schedules that reached rare states, instead of drawing every schedule at random
     #[arg(help_heading = RUNS, long)]
     pub(crate) guided: bool,
-    /// Random seed (overrides the scenario)
-    #[arg(help_heading = RUNS, long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    #[command(flatten)]
+    pub(crate) seed: Seed,
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     #[command(flatten)]
@@ -232,23 +224,10 @@ pub(crate) struct SearchArgs {
     /// Output format
     #[arg(help_heading = RESULTS, long, default_value = "human")]
     pub(crate) format: Format,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Share the work with other processes that run the same command with the same --out folder
-    #[arg(help_heading = WORK, long, value_name = "auto", value_parser = ["auto"], hide_possible_values = true)]
-    #[arg(requires_all = ["out", "runs"], conflicts_with = "budget")]
-    pub(crate) shard: Option<String>,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
-}
-
-pub(super) fn budget(text: &str) -> Result<SimDuration, String> {
-    match text.parse()? {
-        SimDuration::ZERO => Err("must be greater than 0s".to_owned()),
-        span => Ok(span),
-    }
+    #[command(flatten)]
+    pub(crate) sharing: Sharing,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
 }
 
 /// The number of replications per configuration.

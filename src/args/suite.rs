@@ -1,13 +1,12 @@
 //! Arguments of the subcommands that work on all scenario files of a project: `test`, `fmt` and `lsp`.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
 use gameday_studies::study::Share;
 use sim_core::Ratio;
 
-use super::{CHECKS, Format, ProgressStyle, RESULTS, Shard, WORK, threads};
+use super::{CHECKS, Execution, Format, RESULTS, Shard, WORK};
 
 const SELECTION: &str = "Selection";
 const SNAPSHOTS: &str = "Snapshots";
@@ -47,12 +46,8 @@ pub(crate) struct TestArgs {
     /// Run the tests again whenever one of their files changes
     #[arg(help_heading = WORK, long, conflicts_with_all = ["update", "github_summary"])]
     pub(crate) watch: bool,
-    /// Progress display
-    #[arg(help_heading = WORK, long, value_name = "STYLE", default_value = "auto")]
-    pub(crate) progress: ProgressStyle,
-    /// Number of threads that run simulations [default: one per CPU]
-    #[arg(help_heading = WORK, long, value_name = "N", value_parser = threads)]
-    pub(crate) threads: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) execution: Execution,
     /// Folder for the index page and the stored runs, which later tests reuse
     #[arg(help_heading = RESULTS, long, value_name = "DIR", default_value = "results/tests")]
     pub(crate) out: PathBuf,

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use gameday_loader::text::{Code, Diagnostic, Diagnostics};
-use gameday_studies::study::{Factor, Request, Share, Store, Work};
+use gameday_studies::driver::{Driver, Store};
+use gameday_studies::study::{Factor, Request, Share, Work};
 use rayon::ThreadPool;
 
 use crate::args::{AdviseArgs, Format};
@@ -34,9 +35,9 @@ pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exi
     args.out.iter().try_for_each(|path| results_folder::check(path, Kind::Study))?;
     extension_file::check(args.save.as_deref())?;
     interrupt::listen()?;
-    let threads = threads::pool(args.threads)?;
-    let budget = Budget::new(args.shard.is_none().then_some(args.budget));
-    budget.reserve(Duration::from_secs_f64(RESERVED * args.budget.as_secs_f64()));
+    let threads = threads::pool(&args.execution.threads)?;
+    let budget = Budget::new((!args.sharing.is_shared()).then_some(args.limit.budget));
+    budget.reserve(Duration::from_secs_f64(RESERVED * args.limit.budget.as_secs_f64()));
     budget.watch(|stop| match args.over {
         Some(period) => threads.install(|| over::advise(args, period, console, stop)),
         None => advise_until(args, console, &threads, &budget, stop),
@@ -69,10 +70,10 @@ fn advise_until(
     }
     let plan = candidates.plan().clone();
     let place =
-        args.out.as_ref().map(|path| StudyFolder::begin(path, &plan, args.shard.is_some(), console)).transpose()?;
-    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+        args.out.as_ref().map(|path| StudyFolder::begin(path, &plan, args.sharing.is_shared(), console)).transpose()?;
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
     let store = place.as_ref().map_or(&() as &dyn Store, |place| &place.cells);
-    let work = Work { plan: &plan, store, progress: &reporter, stop: over, share: Share::ALL };
+    let work = Work { plan: &plan, driver: Driver::new(store, &reporter, over), share: Share::ALL };
     let pace = Pace { budget, threads: threads.current_num_threads(), begun: budget.spent(), first: OnceLock::new() };
     let runs = |default: u64, spent: u64| args.runs.unwrap_or_else(|| default.min(pace.affordable(spent)));
     let found = threads.install(|| request.recommend(candidates, &work, &runs));
@@ -123,7 +124,7 @@ fn without_baseline(args: &AdviseArgs, place: Option<&StudyFolder>, console: &Co
     }
     console.error(&anyhow::anyhow!(
         "a budget of {} is too short to simulate the baseline, so no change was tested; increase --budget",
-        args.budget
+        args.limit.budget
     ));
     Exit::Failure
 }

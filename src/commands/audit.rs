@@ -7,12 +7,12 @@ mod subjects;
 mod summary;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::bail;
 use gameday_review::Assumptions;
 use gameday_review::audit::{self, Audit, Settings, Subject};
-use gameday_studies::trials::runner::{Error, Runner};
+use gameday_studies::driver::Driver;
+use gameday_studies::trials::runner::Error;
 use gameday_syntax::composition::is_composing;
 use import::layout::targets::LoadError;
 use serde::Serialize;
@@ -23,19 +23,18 @@ use sim_core::results::Verdict;
 use self::output::Detail;
 use self::subjects::{Kind as SubjectKind, Selection};
 use super::review::reviewer::{Failure, one_line};
-use super::review::{RESERVED, begin, print, with_data_files};
+use super::review::{begin, print, with_data_files};
 use super::run::ci;
 use crate::args::{AuditArgs, ReviewFormat};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::interrupt::{self, Budget};
-use crate::progress::StudyReporter;
+use crate::interrupt::{self};
 use crate::project::{FILE, joined};
 use crate::results_folder::Kind;
 use crate::shell_command::quoted_path;
 use crate::stored_results::marked;
 use crate::study::Cells;
-use crate::threads;
+use crate::trials;
 
 const DATA: &str = "audit.json";
 
@@ -107,20 +106,12 @@ pub(crate) fn audit(args: &AuditArgs, console: &Console) -> anyhow::Result<Exit>
     ci::check_files(None, args.github_summary.as_deref(), &place)?;
     args.patch.as_deref().map_or(Ok(()), patch::check_replaceable)?;
     let cells = begin(&place, Kind::Audit)?;
-    let threads = threads::pool(args.threads)?;
-    let limit = args.shard.is_none().then_some(args.budget);
-    let budget = Budget::new(limit);
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
-    budget.reserve(RESERVED);
-    if let Some(text) = selection.announcement().filter(|_| args.target.is_empty()) {
-        reporter.note(&text);
-    }
-    let work = |stop: &AtomicBool| {
-        let runner = Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts);
-        run(&selection, args, &runner, &reporter, stop)
-    };
-    let answer = budget.watch(|stop| threads.install(|| work(stop)));
-    reporter.finish();
+    let answer = trials::run(&args.trials, &cells, console, |driver, reporter| {
+        if let Some(text) = selection.announcement().filter(|_| args.target.is_empty()) {
+            reporter.note(&text);
+        }
+        run(&selection, args, driver, &|text| reporter.note(text))
+    })?;
     let outcome = match answer {
         Ok(outcome) => outcome,
         Err(Failure::Invalid(diagnostics)) => {
@@ -134,8 +125,7 @@ pub(crate) fn audit(args: &AuditArgs, console: &Console) -> anyhow::Result<Exit>
     let is_empty = outcome.targets.iter().all(|own| own.error.is_some());
     publish(outcome, &selection, cells, args, console)?;
     if is_stopped {
-        let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
-        console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
+        console.note(&trials::how_to_resume(&place));
     } else if is_empty {
         bail!("no target could be audited");
     }
@@ -152,19 +142,18 @@ pub(crate) fn audit(args: &AuditArgs, console: &Console) -> anyhow::Result<Exit>
 fn run(
     selection: &Selection,
     args: &AuditArgs,
-    runner: &Runner<'_>,
-    reporter: &StudyReporter,
-    stop: &AtomicBool,
+    driver: Driver<'_>,
+    note: &(dyn Fn(&str) + Sync),
 ) -> Result<Outcome, Failure> {
     let mut outcome = Outcome::default();
     let progress = |text: &str| {
         for line in text.lines() {
-            reporter.note(&gameday_syntax::tree::one_line(line));
+            note(&gameday_syntax::tree::one_line(line));
         }
     };
     let is_only = selection.chosen.len() == 1;
     for (index, own) in selection.chosen.iter().enumerate() {
-        if stop.load(Ordering::Relaxed) {
+        if driver.is_stopped() {
             outcome.audit.stopped_early = true;
             let names = Vec::from_iter(selection.chosen[index..].iter().map(SubjectKind::name));
             outcome.audit.notes.push(format!(
@@ -189,7 +178,7 @@ fn run(
                 Err(error) => Err(one_line(&error.to_string())),
             },
         };
-        let audit = match subject.map(|subject| audit::audit(&subject, &settings, runner, &progress)) {
+        let audit = match subject.map(|subject| audit::audit(&subject, &settings, driver, &progress)) {
             Ok(Err(Error::Invalid(errors))) if !is_only => Err(one_line(&errors.0[0].message)),
             Ok(audit) => Ok(audit?),
             Err(reason) => Err(reason),
@@ -227,7 +216,7 @@ fn settings(name: &str, selection: &Selection, args: &AuditArgs) -> Result<Setti
         target: name.to_owned(),
         assumptions,
         overrides: args.overrides.all(),
-        seed: args.seed,
+        seed: args.seed.number,
         cap: args.cap,
         accepted: selection.project.accepted.clone(),
     })
@@ -261,7 +250,7 @@ fn publish(
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
     let markdown = report.markdown();
-    if args.shard.is_none() || !folder.has_already(DATA, &data) {
+    if !args.trials.sharing.is_shared() || !folder.has_already(DATA, &data) {
         for (index, finding) in findings.iter().enumerate() {
             let Some(effect) = &finding.effect else { continue };
             let text = match &selection.chosen[0] {

@@ -28,7 +28,7 @@ use crate::progress::StudyReporter;
 use crate::results_folder::{self, Folder, Kind};
 use crate::stored_results::{Simulator, marked};
 use crate::study::Cells;
-use crate::{extension_file, shell_command, threads};
+use crate::{extension_file, shell_command, threads, trials};
 
 /// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(300);
@@ -51,9 +51,9 @@ pub(crate) fn availability(args: &AvailabilityArgs, console: &Console) -> anyhow
 
     let cells = begin(args)?;
     let place = cells.folder.place().to_owned();
-    let threads = threads::pool(args.threads)?;
-    let budget = Budget::new(Some(args.budget));
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(Some(args.budget));
+    let threads = threads::pool(&args.execution.threads)?;
+    let budget = Budget::new(Some(args.limit.budget));
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet()).within(Some(args.limit.budget));
     let batches = StoredBatches::new(&cells, &loaded, effort(args), &reporter);
 
     // The largest possible reserve is for the gaps, the unknowns and the replays.
@@ -110,7 +110,7 @@ pub(crate) fn availability(args: &AvailabilityArgs, console: &Console) -> anyhow
 /// Loads the scenario with its period, and also returns the overrides that load it without one.
 fn load(args: &AvailabilityArgs) -> Result<(Loaded, Vec<String>), Diagnostics> {
     let mut overrides = args.overrides.all();
-    overrides.extend(args.seed.map(|seed| format!("seed={seed}")));
+    overrides.extend(args.seed.setting());
     let template = gameday_analysis::Template::read(&args.file, &overrides)?;
 
     let period = args.over.or(template.scenario().estimate_over).map_or("1y".to_owned(), |period| period.to_string());
@@ -211,7 +211,6 @@ fn write_report(
 
 /// Says how to resume. Returns the exit code if the user interrupted the command.
 fn stopped(place: &Path, console: &Console) -> Option<Exit> {
-    let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
-    console.warning(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
+    console.warning(&trials::how_to_resume(place));
     interrupt::is_requested().then_some(Exit::Interrupted)
 }

@@ -5,31 +5,25 @@ mod files;
 mod text;
 
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::Context;
 use gameday_capacity::{Capacity, Question, Status, Survive};
-use gameday_studies::trials::runner::{Error, Runner};
+use gameday_studies::trials::runner::Error;
 use serde_json::json;
 
 use crate::args::{CapacityArgs, Format, Lost};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::interrupt::{self, Budget};
-use crate::progress::StudyReporter;
+use crate::interrupt::{self};
 use crate::results_folder::{self, Folder, Kind};
 use crate::stored_results::{Simulator, marked};
 use crate::study::Cells;
-use crate::{extension_file, shell_command, threads};
-
-/// The part of the wall-clock budget that is reserved for writing the results.
-const RESERVED: Duration = Duration::from_millis(500);
+use crate::{extension_file, shell_command, trials};
 
 pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result<Exit> {
     extension_file::check(args.save.as_deref())?;
     interrupt::listen()?;
-    let overrides: Vec<String> =
-        args.overrides.all().into_iter().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+    let overrides: Vec<String> = args.overrides.all().into_iter().chain(args.seed.setting()).collect();
     let question = match Question::read(&args.file, &overrides) {
         Ok(question) => with_options(question, args),
         Err(diagnostics) => {
@@ -38,15 +32,7 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
         }
     };
     let cells = begin(args)?;
-    let threads = threads::pool(args.threads)?;
-    let limit = args.shard.is_none().then_some(args.budget);
-    let budget = Budget::new(limit);
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
-    budget.reserve(RESERVED);
-    let answer = budget.watch(|stop| {
-        threads.install(|| question.answer(&Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts)))
-    });
-    reporter.finish();
+    let answer = trials::run(&args.trials, &cells, console, |driver, _| question.answer(driver))?;
     let capacity = match answer {
         Ok(capacity) => capacity,
         Err(error @ Error::Unsuitable(_)) => {
@@ -144,8 +130,7 @@ fn conclude(
     console: &Console,
 ) -> Exit {
     if capacity.stopped_early {
-        let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
-        console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
+        console.note(&trials::how_to_resume(place));
     }
     if let Some(run) = capacity.fails_today.as_ref().or(capacity.recommended.as_ref()) {
         let command = shell_command::suggested("run", &args.file, &[overrides, &run.set].concat());

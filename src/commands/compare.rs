@@ -14,10 +14,11 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use gameday_analysis::record::RunRecord;
 use gameday_loader::text::Diagnostics;
+use gameday_studies::driver::Record;
 use gameday_studies::paired::relative_change;
 use gameday_studies::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_studies::study::{
-    CellName, Contrast, MARGIN, Record, Replications, Request, StudyAssessment, Variant, across_metrics, split_outside,
+    CellName, Contrast, MARGIN, Replications, Request, StudyAssessment, Variant, across_metrics, split_outside,
 };
 use gate::Gate;
 use reports::ranking::Ranking;

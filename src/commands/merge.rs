@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context, bail};
+use gameday_studies::driver::Driver;
 use gameday_studies::study::{Configurations, Finished, Share, Work, analyse};
 
 use crate::args::MergeArgs;
@@ -33,7 +34,7 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
     let to = StudyFolder::for_merge(args.out.as_ref().unwrap_or(first), &stored)?;
     args.folders.iter().filter(|folder| *folder != to.path()).try_for_each(|folder| to.cells.take_from(folder))?;
     let stop = AtomicBool::new(false);
-    let work = Work { plan, store: &to.cells, progress: &(), stop: &stop, share: Share::ALL };
+    let work = Work { plan, driver: Driver::new(&to.cells, &(), &stop), share: Share::ALL };
     let (results, samples) = match work.run_on(&Configurations::default())? {
         Finished::Whole(samples) => (analyse(plan, &samples), samples),
         // Fall back to the stored summary, because a finished sweep may have been archived without its individual runs.

@@ -57,7 +57,7 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
 /// The values of `--set` that all options amount to.
 fn overrides(args: &PlayArgs) -> Result<Vec<String>, Diagnostics> {
     let mut overrides = args.overrides.all();
-    overrides.extend(args.seed.map(|seed| format!("seed={seed}")));
+    overrides.extend(args.seed.setting());
 
     if let Some(number) = args.replication {
         let seed = gameday_analysis::load(&args.file, &overrides)?.scenario.seed;

@@ -13,12 +13,9 @@ pub(super) mod reviewer;
 pub(super) mod versions;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 use anyhow::Context;
 use gameday_review::{Proposal, Review, Side, Verdict};
-use gameday_studies::trials::runner::Runner;
 use reports::review::Report;
 use serde_json::json;
 use sim_core::results;
@@ -31,17 +28,14 @@ use super::run::ci;
 use crate::args::{ReviewArgs, ReviewFormat};
 use crate::console::Console;
 use crate::exit::{Exit, Judgement};
-use crate::interrupt::{self, Budget};
-use crate::progress::StudyReporter;
+use crate::interrupt::{self};
 use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command::quoted_path;
 use crate::stored_results::{Simulator, data_files, marked};
 use crate::study::Cells;
 use crate::targets::check_links;
-use crate::threads;
+use crate::trials;
 
-/// The part of the wall-clock budget that is reserved for writing the results.
-pub(super) const RESERVED: Duration = Duration::from_millis(500);
 const DATA: &str = "review.json";
 
 pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exit> {
@@ -65,17 +59,9 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     let changed = changed.without(&place);
     let mut locations = Locations::new(&versions.paths[1][0]).with_changed(changed.paths());
     let cells = begin(&place, Kind::Review)?;
-    let threads = threads::pool(args.threads)?;
-    let limit = args.shard.is_none().then_some(args.budget);
-    let budget = Budget::new(limit);
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
-    budget.reserve(RESERVED);
-    let mut work = |stop: &AtomicBool| {
-        Reviewer::new(&versions, Runner::new(&cells, &reporter, stop).with_shortcuts(!args.no_shortcuts), stop)
-            .run(&changed, &mut locations)
-    };
-    let answer = budget.watch(|stop| threads.install(|| work(stop)));
-    reporter.finish();
+    let answer = trials::run(&args.trials, &cells, console, |driver, _| {
+        Reviewer::new(&versions, driver).run(&changed, &mut locations)
+    })?;
     let (mut review, scenarios) = match answer {
         Ok(answer) => answer,
         Err(Failure::Invalid(diagnostics)) => {
@@ -87,8 +73,7 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     checkout.iter().for_each(|checkout| checkout.name_files(&mut review));
     publish(&review, scenarios.as_ref(), &locations, cells, args, console)?;
     if review.stopped_early {
-        let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
-        console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
+        console.note(&trials::how_to_resume(&place));
     }
     if interrupt::is_requested() {
         return Ok(Exit::Interrupted);
@@ -145,7 +130,7 @@ fn publish(
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
     let page = folder.place().join("report.html");
-    if args.shard.is_none() || !folder.has_already(DATA, &data) {
+    if !args.trials.sharing.is_shared() || !folder.has_already(DATA, &data) {
         for (index, finding) in review.findings.iter().enumerate() {
             let sides = scenarios.map_or([None; 2], |own| [Some(&own.base), Some(&own.head)]);
             for ((side, text), file) in sides.into_iter().zip(&finding.scenarios).zip(scenario_files(index)) {

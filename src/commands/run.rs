@@ -6,7 +6,6 @@ mod files;
 mod outage_exercise;
 mod sampling;
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +24,7 @@ use sim_core::results::{Results, Score, Verdict};
 use sim_core::sample::Sample;
 
 use self::files::{Finished, Written};
-use crate::args::{Export, Format, ProgressStyle, Repetitions, RunArgs};
+use crate::args::{Export, Format, ProgressStyle, Repetitions, RunArgs, Threads};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn, Judgement};
 use crate::progress::{Reporter, StudyReporter};
@@ -220,13 +219,13 @@ fn confirm(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<bool> {
-    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
     let confirm = |results: &mut Results| {
         gameday_studies::confirm::confirm(&loaded.scenario, &loaded.inputs, results, &reporter, stop)
     };
     let replication = |results: &Results| results.triggers.first().map(|attribution| attribution.replication);
 
-    let is_complete = threads::pool(args.threads)?.install(|| {
+    let is_complete = threads::pool(&args.execution.threads)?.install(|| {
         if replication(explanation) != replication(stated) {
             return confirm(explanation) && confirm(stated);
         }
@@ -281,7 +280,7 @@ fn note_experiments(args: &RunArgs, console: &Console) {
 /// Runs the scenario on `threads` threads (one per CPU by default), and shows its progress.
 pub(super) fn simulate(
     loaded: &Loaded,
-    threads: Option<NonZeroUsize>,
+    threads: &Threads,
     progress: ProgressStyle,
     console: &Console,
     stop: &AtomicBool,
@@ -301,8 +300,8 @@ fn score(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<Vec<Score>> {
-    let reporter = StudyReporter::new(args.progress, console.is_quiet());
-    let threads = threads::pool(args.threads)?;
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
+    let threads = threads::pool(&args.execution.threads)?;
     let scores = threads.install(|| gameday_studies::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {

@@ -14,7 +14,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use gameday_studies::study::{Fingerprint, Progress, Store};
+use gameday_analysis::Progress;
+use gameday_studies::driver::{Driver, Store};
+use gameday_studies::study::Fingerprint;
 use output::{FindingAnalysis, SearchReport};
 use search::{Finding, Goal, Limits, ScheduledFault, SearchedScenario, Strategy};
 use serde_json::{Value, json};
@@ -44,9 +46,8 @@ const REPORT: &str = "report.html";
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
     crate::extension_file::check(args.save.as_deref())?;
     let interrupted = interrupt::listen()?;
-    let threads = threads::pool(args.threads)?;
-    let overrides: Vec<String> =
-        args.overrides.all().into_iter().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+    let threads = threads::pool(&args.execution.threads)?;
+    let overrides: Vec<String> = args.overrides.all().into_iter().chain(args.seed.setting()).collect();
     let mut subject = match SearchedScenario::read(&args.file, &overrides, &args.expect) {
         Ok(subject) => subject,
         Err(diagnostics) => {
@@ -65,17 +66,18 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
         (None, None) => (Some(DEFAULT_LIMITS.0), Some(DEFAULT_LIMITS.1)),
         given => given,
     };
-    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet()).within(limit);
     reporter.planned(runs.unwrap_or(0) as usize);
     let progress = Timed { reporter: &reporter, budget: Budget::new(limit), runs: AtomicU32::new(0) };
     let found = |goal: &Goal| {
         progress.reserve(REPORT_RUNS * threads.current_num_threads() as u32);
         reporter.note(&format!("goal violated: {}; shrinking the fault schedule", goal.words()))
     };
-    let store: &dyn Store = if args.shard.is_some() { &cells } else { &() };
+    let store: &dyn Store = if args.sharing.is_shared() { &cells } else { &() };
     let strategy = if args.guided { Strategy::Guided } else { Strategy::Random };
     let (explored, was_stopped) = progress.budget.watch(|stop| {
-        let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop, progress: &progress, found: &found };
+        let limits =
+            Limits { runs: runs.unwrap_or(u64::MAX), driver: Driver::new(store, &progress, stop), found: &found };
         (threads.install(|| search::explore(&mut subject, &known, &limits, strategy)), stop.load(Ordering::Relaxed))
     });
     reporter.finish();
@@ -168,7 +170,7 @@ impl Progress for Timed<'_> {
 /// Loads the failing fault schedules that earlier searches stored. In a sharded search, every shard uses the list as it
 /// was when the first shard started.
 fn known(folder: &Folder, subject: &SearchedScenario, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
-    let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
+    let of = args.sharing.is_shared().then(|| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
     let plan =
         results_folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
             let known = results_folder::manifest(folder.place()).unwrap_or_default();

@@ -80,7 +80,7 @@ fn check_file<'a>(
     if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
         return Err(newer).context(place.display().to_string());
     }
-    let Report { run, assessment, .. } = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?;
+    let Report { run, assessment, .. } = simulate(&loaded, &args.threads, ProgressStyle::Auto, console, stop)?;
     if let Some(overload) = &run.overload {
         anyhow::bail!("{file}: {overload}");
     }

@@ -36,7 +36,8 @@ use gameday_api::incident_facts::incident_facts;
 
 pub(crate) fn test(args: &TestArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
-    let session = Session { args, console, stop: interrupt::listen()?, threads: threads::pool(args.threads)? };
+    let session =
+        Session { args, console, stop: interrupt::listen()?, threads: threads::pool(&args.execution.threads)? };
     if args.watch { watch::watch(&session) } else { session.run(&mut drop) }
 }
 
@@ -88,7 +89,7 @@ impl Session<'_> {
         }
         let cells = self.begin()?;
         index.extend(valid().map(|(_, own)| own), &cells.folder).context("cannot save the index of scenarios")?;
-        let reporter = StudyReporter::new(args.progress, console.is_quiet());
+        let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
         let judged = self.threads.install(|| execute::judge(&tests, args, &cells, &reporter, self.stop));
         reporter.finish();
         let Some(judged) = judged.context("cannot save a completed run")? else {

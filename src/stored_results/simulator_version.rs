@@ -2,7 +2,8 @@
 
 use std::sync::OnceLock;
 
-use gameday_studies::study::{Cell, Record};
+use gameday_studies::driver::Record;
+use gameday_studies::study::Cell;
 use sim_core::format::{self, FormatError};
 use sim_core::rng::{hash_name, mix};
 

@@ -13,8 +13,9 @@ use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
 pub(crate) use gameday_api::study::{Addition, StudyVerdict, rank};
 use gameday_loader::text::Diagnostics;
+use gameday_studies::driver::{Driver, Store};
 use gameday_studies::study::{
-    Contrast, Finished, Plan, Replications, Request, Sample, Share, Store, Study, StudyAssessment, Work,
+    Contrast, Finished, Plan, Replications, Request, Sample, Share, Study, StudyAssessment, Work,
 };
 use rayon::ThreadPool;
 pub(crate) use run_store::{Cells, cell_files, of_run};
@@ -48,7 +49,12 @@ pub(crate) enum Ended {
 
 impl<'a> Session<'a> {
     pub(crate) fn begin(args: &'a StudyArgs, console: &'a Console) -> anyhow::Result<Session<'a>> {
-        Ok(Session { args, console, stop: interrupt::listen()?, threads: crate::threads::pool(args.threads)? })
+        Ok(Session {
+            args,
+            console,
+            stop: interrupt::listen()?,
+            threads: crate::threads::pool(&args.execution.threads)?,
+        })
     }
 
     /// Applies the command-line options to `request` and prepares the study of `files`. Returns `None` if interrupted.
@@ -91,8 +97,8 @@ impl<'a> Session<'a> {
         share: Share,
         analyse: impl FnOnce(&mut Vec<Vec<Sample>>) -> StudyResults,
     ) -> anyhow::Result<Ended> {
-        let reporter = StudyReporter::new(self.args.progress, self.console.is_quiet());
-        let work = Work { plan: &prepared.plan, store, progress: &reporter, stop: self.stop, share };
+        let reporter = StudyReporter::new(self.args.execution.progress, self.console.is_quiet());
+        let work = Work { plan: &prepared.plan, driver: Driver::new(store, &reporter, self.stop), share };
         let finished = self.threads.install(|| work.run_on(&prepared.configurations));
         reporter.finish();
         Ok(match finished.context("cannot continue the study")? {

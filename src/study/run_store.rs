@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use gameday_analysis::record::RunRecord;
-use gameday_studies::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
+use gameday_studies::driver::{Claim, ClaimResult, Record, Store, gather};
+use gameday_studies::study::{CellName, Fingerprint};
 
 use crate::results_folder::Folder;
 use crate::stored_results::Simulator;

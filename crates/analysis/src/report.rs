@@ -7,9 +7,10 @@ use sim_core::condition::{Condition, ConditionKind};
 use sim_core::qualifications::{Calibration, CalibrationVerdict, Caveat, Guess};
 use sim_core::results::{Results, Verdict};
 
+use crate::Progress;
 use crate::assessment::{Assessment, Schedule};
 use crate::record::RunRecord;
-use crate::run::{self, Progress, Replications, Run, Task};
+use crate::run::{self, Replications, Run, Task};
 
 /// The outcome of all replications of a scenario.
 #[derive(Clone, Debug)]
@@ -61,7 +62,7 @@ pub fn sample(loaded: &Loaded, sampling: Sampling<'_>, progress: &dyn Progress, 
     replications.add_stated(scenario.replications, keep);
     let mut assessment = replications.assess();
     while let Some(count) = schedule.next(&assessment).filter(|_| !replications.is_interrupted()) {
-        progress.planned(schedule.planned(&assessment));
+        progress.replanned(schedule.planned(&assessment) as usize);
         if are_stated {
             replications.add_stated(count, keep);
         } else {

@@ -25,24 +25,14 @@ use sim_core::{Seed, SimDuration, Time};
 pub(crate) use self::replications::{Replications, Task};
 pub use self::simulation::{Finished, monitor, overload};
 use self::simulation::{Setup, simulate};
+use crate::Progress;
 use crate::assessment::{self, Evidence};
 use crate::calm::CalmWatch;
 use crate::cell::Cell;
 use crate::metrics::{self, Replication};
+use crate::progress::increments;
 use crate::record::{self, RunRecord};
 use crate::report::Report;
-
-/// Receives the progress of a run. Its methods are called from several threads.
-pub trait Progress: Sync {
-    /// Reports that the run now expects to have this number of `replications` in all.
-    fn planned(&self, _replications: u32) {}
-
-    /// Reports that `replication` has simulated the fraction `share` (0 to 1) of its duration, in `events` events.
-    fn advanced(&self, _replication: u32, _share: f64, _events: u64) {}
-}
-
-/// Ignores progress.
-impl Progress for () {}
 
 /// The output of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -99,7 +89,7 @@ pub(crate) fn replicate(
     inputs: &Inputs,
     index: u32,
     observer: Option<&mut dyn Observer<World>>,
-    progress: &dyn crate::Progress,
+    progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Option<Finished> {
     let advanced = increments(progress);
@@ -116,7 +106,7 @@ pub(crate) fn replicate_until_calm(
     scenario: &Scenario,
     inputs: &Inputs,
     fault_at: Time,
-    progress: &dyn crate::Progress,
+    progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Option<Finished> {
     let advanced = increments(progress);
@@ -165,22 +155,13 @@ impl RangeRuns<'_> {
     }
 }
 
-/// Turns the cumulative progress of one replication into the increments that a study reports.
-fn increments(progress: &dyn crate::Progress) -> impl Fn(f64, u64) {
-    let reported = std::cell::Cell::new((0.0, 0));
-    move |share, events| {
-        let before = reported.replace((share, events));
-        progress.advanced(share - before.0, events - before.1);
-    }
-}
-
 /// Runs replication `index` again, and reports its progress to `progress` as part of a study. Returns `None` if it did
 /// not complete.
 pub fn replay(
     scenario: &Scenario,
     inputs: &Inputs,
     index: u32,
-    progress: &dyn crate::Progress,
+    progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Option<Replication> {
     let advanced = increments(progress);

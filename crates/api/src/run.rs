@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::Progress;
 use gameday_analysis::assessment::Schedule;
 use gameday_analysis::report::{self, Sampling};
-use gameday_analysis::run::Progress;
 use gameday_loader::Loaded;
 use gameday_studies::scorecard;
 use scripting::Failure;

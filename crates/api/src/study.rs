@@ -3,7 +3,8 @@
 mod ranking;
 mod verdict;
 
-use gameday_studies::study::{Plan, Store, variants};
+use gameday_studies::driver::Store;
+use gameday_studies::study::{Plan, variants};
 use reports::answer::Answer;
 use reports::ranking::Ranking;
 use sim_core::results::{Series, Verdict};

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 
+use gameday_studies::driver::Driver;
 use gameday_studies::study::{Finished, Replications, Request, Share, Work, analyse};
 use scripting::Failure;
 use sim_core::study::StudyResults;
@@ -57,7 +58,7 @@ impl Sweep {
         let stop = &AtomicBool::new(false);
         Failure::catch(|| {
             let study = self.request.study(stop)?.expect("the stop flag is never set");
-            let work = Work { plan: &study.plan, store: &(), progress: &(), stop, share: Share::ALL };
+            let work = Work { plan: &study.plan, driver: Driver::new(&(), &(), stop), share: Share::ALL };
             match work.run_on(&study.configurations) {
                 Ok(Finished::Whole(samples)) => Ok(analyse(&study.plan, &samples)),
                 _ => unreachable!("a sweep without a stop request or a store always completes"),

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use gameday_analysis::assessment::AssessedCheck;
+use gameday_studies::driver::Driver;
 use gameday_studies::trials::results::Trial;
-use gameday_studies::trials::runner::{Assumed, Error, Halt, Runner, Shared, TrialRunner};
+use gameday_studies::trials::runner::{Assumed, Error, Halt, Shared, TrialRunner};
 use gameday_studies::trials::{guessed_values, rounded};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use sim_core::condition::ConditionKind;
@@ -33,14 +34,14 @@ const PHYSICAL_MARGIN: f64 = 0.95;
 const BACK_OFF: (f64, u32) = (0.9, 5);
 
 impl Question {
-    /// Runs the capacity analysis. If the runner is stopped early, returns the results found so far.
+    /// Runs the capacity analysis. If the driver is stopped early, returns the results found so far.
     ///
     /// # Errors
     ///
     /// If the analysis settings do not apply to the scenario, or the results store cannot be written.
-    pub fn answer(&self, runner: &Runner<'_>) -> Result<Capacity, Error> {
+    pub fn answer(&self, driver: Driver<'_>) -> Result<Capacity, Error> {
         let scenario = &self.loaded.scenario;
-        let trial_runner = TrialRunner::new(*runner);
+        let trial_runner = TrialRunner::new(driver);
         let load = Load::new(scenario, self.workload.as_deref())?;
         let losses = Loss::all(scenario, self.survive)?;
         let mut system = System {

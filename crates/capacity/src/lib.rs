@@ -14,11 +14,11 @@
 //! use std::sync::atomic::AtomicBool;
 //!
 //! use gameday_capacity::Question;
-//! use gameday_studies::trials::runner::Runner;
+//! use gameday_studies::driver::Driver;
 //!
 //! let mut question = Question::read("hello", &["duration=3min".to_owned()]).unwrap();
 //! question.replications = Some(2);
-//! let capacity = question.answer(&Runner::new(&(), &(), &AtomicBool::new(false))).unwrap();
+//! let capacity = question.answer(Driver::new(&(), &(), &AtomicBool::new(false))).unwrap();
 //! assert!(capacity.max_rate.is_some());
 //! ```
 

@@ -10,9 +10,8 @@ use gameday_analysis::{Template, built_in};
 use gameday_api::Run;
 use gameday_api::study::StudyVerdict;
 use gameday_loader::text::Diagnostics;
-use gameday_studies::study::{
-    CellName, Claim, Contrast, Finished, Record, Request, Share, Store, StudyAssessment, Work, analyse,
-};
+use gameday_studies::driver::{Claim, Driver, MemoryStore, Record, Store};
+use gameday_studies::study::{CellName, Contrast, Finished, Request, Share, StudyAssessment, Work, analyse};
 use serde_json::{Value, json};
 
 use crate::progress::PostedProgress;
@@ -55,8 +54,9 @@ pub(crate) fn study(name: &str) -> Result<Value, Diagnostics> {
     let study = request.study(stop)?.expect("the stop flag is never set");
 
     let plan = &study.plan;
-    let store = Memory::default();
-    let work = Work { plan, store: &store, progress: &PostedProgress::new(0), stop, share: Share::ALL };
+    // The report shows the time series of the first replication.
+    let store = MemoryStore::new(1);
+    let work = Work { plan, driver: Driver::new(&store, &PostedProgress::new(0), stop), share: Share::ALL };
     let Ok(Finished::Whole(samples)) = work.run_on(&study.configurations) else {
         unreachable!("a study in memory without a stop request always completes");
     };
@@ -67,25 +67,4 @@ pub(crate) fn study(name: &str) -> Result<Value, Diagnostics> {
     let addition = verdict.addition("sweep", &results, plan);
     let report = addition.page(&results, plan, addition.variants(&results, plan, &store).as_ref());
     Ok(json!({ "verdict": verdict.verdict, "report": report }))
-}
-
-/// Keeps the first replication of each configuration, whose time series the report shows.
-#[derive(Default)]
-struct Memory(Mutex<BTreeMap<String, String>>);
-
-impl Store for Memory {
-    fn load(&self, name: CellName) -> Option<String> {
-        self.0.lock().ok()?.get(&name.to_string()).cloned()
-    }
-
-    fn claim(&self, _name: CellName) -> io::Result<Option<Claim>> {
-        Ok(Some(Box::new(())))
-    }
-
-    fn save(&self, name: CellName, record: &dyn Record) -> io::Result<()> {
-        if name.replication == 0 {
-            self.0.lock().expect("a worker has one thread").insert(name.to_string(), record.text());
-        }
-        Ok(())
-    }
 }

@@ -1,9 +1,8 @@
 //! Posts the progress of a run or a study to the page.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
-use gameday_analysis::{Progress, run};
+use gameday_analysis::Progress;
 use serde_json::json;
 
 /// The fewest milliseconds between two messages.
@@ -14,14 +13,12 @@ pub(crate) struct PostedProgress(Mutex<Replications>);
 struct Replications {
     planned: usize,
     done: f64,
-    /// The completed fraction of each replication of a run.
-    shares: BTreeMap<u32, f64>,
     posted_at: f64,
 }
 
 impl PostedProgress {
     pub(crate) fn new(planned: usize) -> PostedProgress {
-        PostedProgress(Mutex::new(Replications { planned, done: 0.0, shares: BTreeMap::new(), posted_at: f64::MIN }))
+        PostedProgress(Mutex::new(Replications { planned, done: 0.0, posted_at: f64::MIN }))
     }
 
     fn replications(&self) -> MutexGuard<'_, Replications> {
@@ -40,21 +37,13 @@ impl Replications {
     }
 }
 
-impl run::Progress for PostedProgress {
-    fn planned(&self, replications: u32) {
-        self.replications().planned = replications as usize;
-    }
-
-    fn advanced(&self, replication: u32, share: f64, _events: u64) {
-        let mut replications = self.replications();
-        let before = replications.shares.insert(replication, share).unwrap_or(0.0);
-        replications.advance(share - before);
-    }
-}
-
 impl Progress for PostedProgress {
-    fn planned(&self, cells: usize) {
-        self.replications().planned += cells;
+    fn planned(&self, replications: usize) {
+        self.replications().planned += replications;
+    }
+
+    fn replanned(&self, replications: usize) {
+        self.replications().planned = replications;
     }
 
     fn advanced(&self, share: f64, _events: u64) {

@@ -44,7 +44,8 @@ mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use gameday_studies::trials::runner::{Error, Runner, TrialRunner};
+use gameday_studies::driver::Driver;
+use gameday_studies::trials::runner::{Error, TrialRunner};
 
 pub use self::assumptions::{Assumed, Assumptions};
 use self::case::Case;
@@ -110,13 +111,13 @@ impl Proposal {
         [&self.base, &self.head].map(paths).concat()
     }
 
-    /// Compares the two versions. If the runner is stopped early, returns the results found so far.
+    /// Compares the two versions. If the driver is stopped early, returns the results found so far.
     ///
     /// # Errors
     ///
     /// If either version is invalid, or if the store cannot be written.
-    pub fn review(&self, runner: &Runner<'_>) -> Result<Review, Error> {
-        let review = self.case(&Default::default()).review(&TrialRunner::new(*runner))?;
+    pub fn review(&self, driver: Driver<'_>) -> Result<Review, Error> {
+        let review = self.case(&Default::default()).review(&TrialRunner::new(driver))?;
         Ok(verdict::conclude(review, self))
     }
 

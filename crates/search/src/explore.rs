@@ -12,11 +12,10 @@ mod shrink;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::assess_stored;
 use gameday_analysis::record;
-use gameday_studies::study::{ClaimResult, Progress, Store, gather};
+use gameday_studies::driver::{ClaimResult, Driver, gather};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::harm::Harm;
 use sim_core::order::Order;
@@ -50,12 +49,8 @@ const NEARNESS_SCALE: f64 = 1_024.0;
 pub struct Limits<'a> {
     /// The maximum number of runs, including those that confirm and shrink a finding.
     pub runs: u64,
-    /// Ends the search when set.
-    pub stop: &'a AtomicBool,
-    /// The store through which run results are shared with other processes.
-    pub store: &'a dyn Store,
-    /// Receives a progress update after each run.
-    pub progress: &'a dyn Progress,
+    /// Runs the schedules, and shares them with other processes through its store.
+    pub driver: Driver<'a>,
     /// Is called with the violated goal before a finding is shrunk.
     pub found: &'a (dyn Fn(&Goal) + Sync),
 }
@@ -150,7 +145,7 @@ pub fn explore(
 /// The search leaves out the scenario's own faults. If the scenario fails with them, finding nothing is no pass.
 fn own_failure(subject: &SearchedScenario, limits: &Limits<'_>) -> Option<Condition> {
     let is_left_out = !subject.given.scenario.faults.is_empty() && !subject.keeps_faults;
-    let record = is_left_out.then(|| record::simulate(&subject.given, 0, None, &(), limits.stop))??;
+    let record = is_left_out.then(|| record::simulate(&subject.given, 0, None, &(), limits.driver.stop))??;
     let assessment = assess_stored([&record.evidence]).filter(|found| !found.is_eligible())?;
     let objections = || assessment.objections().map(|(own, ..)| own);
     let loss = objections().find(|own| own.verdict == Verdict::Fail && own.harm.is_some_and(Harm::is_permanent));
@@ -176,7 +171,7 @@ impl FaultSearch<'_> {
         new.truncate(left);
         let ran = gather(&new, |index| SearchTrial::load_or_run(subject, &jobs[*index].0, jobs[*index].1, limits));
         let ran = ran.map_err(|error| self.store_error = Some(error)).unwrap_or_default();
-        self.is_exhausted |= limits.stop.load(Ordering::Relaxed) || self.store_error.is_some();
+        self.is_exhausted |= limits.driver.is_stopped() || self.store_error.is_some();
         let mut states = BTreeMap::new();
         for (index, claim) in new.into_iter().zip(ran) {
             let ClaimResult::Done(mut trial) = claim else { continue };

@@ -18,11 +18,13 @@
 //! ```
 //! use std::sync::atomic::AtomicBool;
 //!
+//! use gameday_studies::driver::Driver;
 //! use search::{Limits, SearchedScenario, Strategy, explore};
 //!
 //! let overrides = ["duration=20s", "warm_up=0s"].map(String::from);
 //! let mut subject = SearchedScenario::read("hello", &overrides, &["error_rate < 1%".to_owned()]).unwrap();
-//! let limits = Limits { runs: 6, stop: &AtomicBool::new(false), store: &(), progress: &(), found: &|_| {} };
+//! let stop = AtomicBool::new(false);
+//! let limits = Limits { runs: 6, driver: Driver::new(&(), &(), &stop), found: &|_| {} };
 //! let (outcome, _) = explore(&mut subject, &[], &limits, Strategy::default()).unwrap();
 //! assert!(outcome.runs <= 6);
 //! for fault in outcome.finding.iter().flat_map(|finding| &finding.schedule) {

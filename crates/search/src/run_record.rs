@@ -2,12 +2,12 @@
 //! are measured after loading.
 
 use std::io;
-use std::sync::atomic::Ordering;
 
 use gameday_analysis::assessment::{CheckId, assess};
 use gameday_analysis::record::{self, RunRecord};
 use gameday_loader::Loaded;
-use gameday_studies::study::{CellName, ClaimResult, Fingerprint, Record, once};
+use gameday_studies::driver::{ClaimResult, Record};
+use gameday_studies::study::{CellName, Fingerprint};
 use sim_core::Time;
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::results::Verdict;
@@ -57,7 +57,7 @@ impl SearchTrial {
         replication: u32,
         limits: &Limits<'_>,
     ) -> io::Result<ClaimResult<SearchTrial>> {
-        if limits.stop.load(Ordering::Relaxed) {
+        if limits.driver.is_stopped() {
             return Ok(ClaimResult::Stopped);
         }
         let Ok((loaded, fingerprint)) = subject.variant(edits) else {
@@ -65,7 +65,7 @@ impl SearchTrial {
         };
         let name = CellName { point: Fingerprint(mix(fingerprint.0 ^ hash_name("search"))), replication };
         let simulate = || StoredRun::simulate(&loaded, replication, limits);
-        let stored = once((limits.store, limits.stop), name, || limits.progress.advanced(1.0, 0), Some(simulate))?;
+        let stored = limits.driver.run(name, simulate)?;
         Ok(stored.map(|stored| stored.assess(subject)))
     }
 }
@@ -80,8 +80,8 @@ struct StoredRun {
 impl StoredRun {
     fn simulate(loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<StoredRun> {
         let mut observers = (States::new(&loaded.scenario), RunSummaryCollector::new(&loaded.scenario));
-        let record = record::simulate(loaded, replication, Some(&mut observers), &(), limits.stop)?;
-        limits.progress.advanced(1.0, record.cell.events);
+        let record = record::simulate(loaded, replication, Some(&mut observers), &(), limits.driver.stop)?;
+        limits.driver.progress.advanced(1.0, record.cell.events);
         Some(StoredRun { record, summary: observers.1.finish(), states: observers.0.coverage })
     }
 

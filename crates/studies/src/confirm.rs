@@ -25,7 +25,7 @@ use sim_core::trigger::{Attribution, Event};
 
 use self::counterfactuals::Counterfactuals;
 use self::removable_events::Removable;
-use crate::study::Progress;
+use gameday_analysis::Progress;
 
 /// The maximum number of runs that [`confirm`] adds, including one replay of the original.
 pub const RUNS_MAX: usize = 40;

@@ -1,5 +1,6 @@
 //! Experiments that run many variants of a scenario.
 //!
+//! - [`driver`] runs and caches the replications that the others ask for.
 //! - [`study`] runs sweeps, paired comparisons and the search for mitigations.
 //! - [`confirm`] tests the trigger of each incident by running again without it.
 //! - [`scorecard`] tests a system against resilience principles, and [`task`] scores the solution of an exercise.
@@ -9,6 +10,7 @@
 
 pub mod confirm;
 pub mod drills;
+pub mod driver;
 pub mod paired;
 pub mod scorecard;
 pub mod study;

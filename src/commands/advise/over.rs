@@ -24,7 +24,7 @@ pub(super) fn advise(
     console: &Console,
     stop: &AtomicBool,
 ) -> anyhow::Result<Exit> {
-    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
     let found = super::request(args).and_then(|(_, own)| {
         let template =
             Template::read(&args.file, &[args.overrides.all(), vec![format!("estimate_over={period}")]].concat())?;

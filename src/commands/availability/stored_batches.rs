@@ -3,9 +3,11 @@
 use std::io;
 use std::sync::OnceLock;
 
+use gameday_analysis::Progress;
 use gameday_availability::{Effort, Session};
 use gameday_loader::Loaded;
-use gameday_studies::study::{CellName, Fingerprint, Progress, Record, Store};
+use gameday_studies::driver::{Record, Store};
+use gameday_studies::study::{CellName, Fingerprint};
 use sim_core::rng::hash_name;
 
 use crate::study::Cells;

@@ -23,7 +23,7 @@ pub(super) fn write(
 ) -> anyhow::Result<()> {
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
-    if args.shard.is_some() && folder.has_already(DATA, data) {
+    if args.trials.sharing.is_shared() && folder.has_already(DATA, data) {
         return Ok(());
     }
     let curve = curve(&question.internal_scenario().scenario, capacity, args.workload.as_deref());

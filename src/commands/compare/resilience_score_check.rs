@@ -2,13 +2,14 @@
 
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::Progress;
 use gameday_analysis::assessment::UNSCORED;
 use gameday_analysis::run;
 use gameday_loader::Loaded;
 use gameday_loader::schema::Scenario;
 use gameday_studies::scorecard;
+use gameday_studies::study::Configurations;
 use gameday_studies::study::gate::Observed;
-use gameday_studies::study::{Configurations, Progress};
 use sim_core::Ratio;
 use sim_core::metric::RESILIENCE_SCORE;
 use sim_core::results::Score;

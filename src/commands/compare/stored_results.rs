@@ -2,17 +2,15 @@
 //! is told when a folder has to be simulated again.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
 use anyhow::bail;
 use gameday_loader::text::Diagnostics;
+use gameday_studies::driver::{Driver, MemoryStore, Record, Store};
 use gameday_studies::study::gate::{self, Observed};
 use gameday_studies::study::{
-    CellName, Claim, Configurations, Fingerprint, Plan, Record, Repeat, Replications, Request, Share, Store, Study,
-    analyse_with_summaries,
+    CellName, Configurations, Fingerprint, Plan, Repeat, Replications, Request, Share, Study, analyse_with_summaries,
 };
 use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::metric_value::Metric;
@@ -182,7 +180,7 @@ impl<'a> Recordings<'a> {
     ) -> anyhow::Result<(Ended, Vec<Observed>)> {
         let plan = &prepared.plan;
         let mut rest = prepared.clone();
-        let recorded = MemoryCells::default();
+        let recorded = MemoryStore::new(gate::REPLICATIONS_MAX);
         let mut summaries = Vec::new();
         for (&index, Recording { run, .. }) in &self.folders {
             for (cell, replication) in run.cells.iter().zip(0..) {
@@ -229,7 +227,7 @@ impl<'a> Recordings<'a> {
         store: &dyn Store,
     ) -> anyhow::Result<Option<Vec<Observed>>> {
         let checks = gate::all_checks(&prepared.configurations);
-        let reporter = StudyReporter::new(self.args.study.progress, self.console.is_quiet());
+        let reporter = StudyReporter::new(self.args.study.execution.progress, self.console.is_quiet());
         let observe = |index: usize| -> anyhow::Result<Option<Observed>> {
             let loaded = &*prepared.configurations.get(index);
             if let Some(Recording { run, can_extend, missing_data }) = self.folders.get(&index) {
@@ -255,9 +253,7 @@ impl<'a> Recordings<'a> {
                     (loaded, prepared.plan.points[index].fingerprint),
                     &checks,
                     count,
-                    store,
-                    &reporter,
-                    session.stop,
+                    Driver::new(store, &reporter, session.stop),
                 )
             })?)
         };
@@ -292,32 +288,4 @@ impl<'a> Recordings<'a> {
 
 fn warn_simulated(folder: &str, reason: &str, console: &Console) {
     console.warning(&format!("simulating {folder} again, because {reason}. Its recorded values are not used"));
-}
-
-/// An in-memory store of replication results. It holds those read from results folders, and the new ones that were run
-/// to evaluate checks and harm.
-#[derive(Default)]
-struct MemoryCells(Mutex<BTreeMap<CellName, String>>);
-
-impl MemoryCells {
-    fn insert(&self, name: CellName, record: &dyn Record) {
-        self.0.lock().expect("the lock is not poisoned").insert(name, record.text());
-    }
-}
-
-impl Store for MemoryCells {
-    fn load(&self, name: CellName) -> Option<String> {
-        self.0.lock().expect("the lock is not poisoned").get(&name).cloned()
-    }
-
-    fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
-        ().claim(name)
-    }
-
-    fn save(&self, name: CellName, record: &dyn Record) -> io::Result<()> {
-        if name.replication < gate::REPLICATIONS_MAX {
-            self.insert(name, record);
-        }
-        Ok(())
-    }
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use gameday_loader::text::Diagnostics;
 use gameday_review::{Assumptions, Class, Proposal, Review, Side};
-use gameday_studies::trials::runner::{Error, Runner};
+use gameday_studies::driver::Driver;
+use gameday_studies::trials::runner::Error;
 use gameday_syntax::composition::is_composing;
 use import::changes::{Action, Change, Comparison};
 use import::layout::Snapshot;
@@ -46,8 +46,7 @@ impl From<Error> for Failure {
 
 pub(super) struct Reviewer<'a> {
     versions: &'a Versions<'a>,
-    runner: Runner<'a>,
-    stop: &'a AtomicBool,
+    driver: Driver<'a>,
     review: Review,
     /// The name, the description and the review of each target that has one.
     reviews: Vec<(String, String, Review)>,
@@ -64,12 +63,11 @@ pub(super) struct Reviewer<'a> {
 }
 
 impl<'a> Reviewer<'a> {
-    pub(super) fn new(versions: &'a Versions<'a>, runner: Runner<'a>, stop: &'a AtomicBool) -> Reviewer<'a> {
+    pub(super) fn new(versions: &'a Versions<'a>, driver: Driver<'a>) -> Reviewer<'a> {
         let review = Review::default();
         Reviewer {
             versions,
-            runner,
-            stop,
+            driver,
             review,
             reviews: Vec::new(),
             read: BTreeSet::new(),
@@ -90,7 +88,7 @@ impl<'a> Reviewer<'a> {
         if paths.iter().any(|own| scenario_path(own).is_some()) {
             let proposal = self.of_scenarios()?;
             let description = paths[1][0].to_string_lossy();
-            self.review.add_target((MAIN, &description), proposal.review(&self.runner)?, false);
+            self.review.add_target((MAIN, &description), proposal.review(self.driver)?, false);
             return Ok((self.review, Some(proposal)));
         }
         let (all, is_named) = self.versions.pairs()?;
@@ -113,7 +111,7 @@ impl<'a> Reviewer<'a> {
             let is_touched = is_touched(pair);
             if !is_touched && pairs.len() > 1 && !reads_other_files(pair) {
                 continue;
-            } else if !is_named && self.stop.load(Ordering::Relaxed) {
+            } else if !is_named && self.driver.is_stopped() {
                 self.review.stopped_early = true;
                 self.review
                     .add_doubt(format!("The work was stopped early, so {} was not reviewed.", newest(pair).name));
@@ -203,7 +201,7 @@ impl<'a> Reviewer<'a> {
         let mut proposal = Proposal::new(base, head);
         let assumptions = file.map(|file| Assumptions::read(&file.to_string_lossy())).transpose();
         proposal.assumptions = assumptions.map_err(Failure::Invalid)?;
-        (proposal.seed, proposal.cap, proposal.overrides) = (args.seed, args.cap, args.overrides.all());
+        (proposal.seed, proposal.cap, proposal.overrides) = (args.seed.number, args.cap, args.overrides.all());
         (proposal.target, proposal.accepted) = (name.to_owned(), projects[1].accepted.clone());
         proposal.spent_ids = self.versions.spent_ids();
         proposal.watch = self.versions.watch();
@@ -334,7 +332,7 @@ impl<'a> Reviewer<'a> {
         if is_empty && !is_named {
             return Ok(Some(proposal.review_without_drills()));
         }
-        Ok(Some(match proposal.review(&self.runner) {
+        Ok(Some(match proposal.review(self.driver) {
             Err(Error::Invalid(errors)) if !is_only => {
                 let mut review = proposal.review_without_drills();
                 let reason = format!("It could not be simulated: {}.", errors.0[0].message);

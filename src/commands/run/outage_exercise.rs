@@ -26,7 +26,7 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
     let mut scores = Vec::new();
     for seed in SEEDS {
         let Report { run, assessment, .. } =
-            super::simulate(&attempt.on(seed), args.threads, args.progress, console, stop)?;
+            super::simulate(&attempt.on(seed), &args.execution.threads, args.execution.progress, console, stop)?;
         if let Some(overload) = &run.overload {
             anyhow::bail!("{overload}; the task was not evaluated");
         }

@@ -53,8 +53,9 @@ pub(super) fn simulate(
     };
 
     let sampling = Sampling { schedule, are_stated: args.reps.is_some(), keep: &keep };
-    let reporter = Reporter::new(args.progress, console.is_quiet(), loaded.scenario.replications);
-    let mut report = threads::pool(args.threads)?.install(|| report::sample(loaded, sampling, &reporter, stop));
+    let reporter = Reporter::new(args.execution.progress, console.is_quiet(), loaded.scenario.replications);
+    let mut report =
+        threads::pool(&args.execution.threads)?.install(|| report::sample(loaded, sampling, &reporter, stop));
     reporter.finish();
     store.into_inner().expect("writing does not panic").1?;
 

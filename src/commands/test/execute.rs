@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::{fs, io};
 
+use gameday_analysis::Progress;
 use gameday_analysis::assessment::{Assessment, Schedule, assess_stored};
 use gameday_analysis::record::{self, RunRecord};
-use gameday_studies::study::{CellName, ClaimResult, Fingerprint, Progress, gather, once};
+use gameday_studies::driver::Driver;
+use gameday_studies::study::{CellName, Fingerprint};
 use scripting::Failure;
 
 use super::discover::Test;
@@ -75,43 +77,29 @@ pub(super) fn judge(
     stop: &AtomicBool,
 ) -> io::Result<Option<Vec<Option<Judged>>>> {
     let mut all: Vec<Running<'_>> = tests.iter().filter_map(|test| test.subject.valid()).map(Running::new).collect();
+    let driver = Driver::new(cells, progress, stop);
     loop {
-        let missing = all
-            .iter()
-            .enumerate()
-            .flat_map(|(index, own)| (own.records.len() as u32..own.wanted).map(move |run| (index, run)));
-        let jobs: Vec<(usize, u32)> = missing.collect();
+        let mut jobs = Vec::new();
+        for (index, own) in all.iter().enumerate() {
+            let point = own.scenario.fingerprint();
+            jobs.extend(
+                (own.records.len() as u32..own.wanted).map(|replication| (CellName { point, replication }, index)),
+            );
+        }
         if jobs.is_empty() {
             break;
         }
-        progress.planned(jobs.len());
-        let get = |&(index, replication): &(usize, u32)| {
-            let scenario = all[index].scenario;
-            let point = scenario.fingerprint();
-            // A script that fails ends its own test, not the suite.
-            let simulate = || {
-                let loaded = match scenario.loaded() {
-                    Ok(loaded) => loaded,
-                    Err(errors) => return Some(RunRecord::invalid(&errors.0[0].message)),
-                };
-                let record = Failure::catch(|| record::simulate_in_test(loaded, replication, progress, stop));
-                let mut record = record.unwrap_or_else(|failure| Some(RunRecord::invalid(&failure.to_string())))?;
-                record.cell.add_fixed_replicas(&loaded.scenario);
-                Some(record)
-            };
 
-            let mut result =
-                once((cells, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate));
-            if let Ok(ClaimResult::Done(record)) = &mut result {
-                series::reduce(&mut record.cell);
-            }
-            result
+        let simulate = |index: &usize, replication| simulate(all[*index].scenario, replication, driver);
+        let reduced = |mut record: RunRecord| {
+            series::reduce(&mut record.cell);
+            record
         };
-        for (result, (index, _)) in gather(&jobs, get)?.into_iter().zip(&jobs) {
-            let ClaimResult::Done(record) = result else { return Ok(None) };
+        let Some(records) = driver.run_all(&jobs, simulate, reduced)? else { return Ok(None) };
+        for (record, (_, index)) in records.into_iter().zip(&jobs) {
             all[*index].records.push(record);
         }
-        let advanced: BTreeSet<usize> = jobs.iter().map(|(index, _)| *index).collect();
+        let advanced: BTreeSet<usize> = jobs.iter().map(|(_, index)| *index).collect();
         for index in advanced {
             all[index].plan(args);
         }
@@ -130,6 +118,18 @@ pub(super) fn judge(
         }
     });
     Ok(Some(tests.iter().map(|test| test.subject.valid().and_then(|_| judged.next())).collect()))
+}
+
+/// Simulates one replication of a test. A script that fails ends its own test, not the suite.
+fn simulate(scenario: &Prepared, replication: u32, driver: Driver<'_>) -> Option<RunRecord> {
+    let loaded = match scenario.loaded() {
+        Ok(loaded) => loaded,
+        Err(errors) => return Some(RunRecord::invalid(&errors.0[0].message)),
+    };
+    let record = Failure::catch(|| record::simulate_in_test(loaded, replication, driver.progress, driver.stop));
+    let mut record = record.unwrap_or_else(|failure| Some(RunRecord::invalid(&failure.to_string())))?;
+    record.cell.add_fixed_replicas(&loaded.scenario);
+    Some(record)
 }
 
 /// Keeps the store from growing with every edit. A failure is harmless: the files remain until the next time.

@@ -5,7 +5,9 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use gameday_studies::study::{Progress, Recommendation, Request, Share, Work};
+use gameday_analysis::Progress;
+use gameday_studies::driver::Driver;
+use gameday_studies::study::{Recommendation, Request, Share, Work};
 use serde_json::Value;
 
 use crate::support::scratch::Scratch;
@@ -60,7 +62,7 @@ fn recommend(scratch: &Scratch, set: &str, stop_after: u64) -> Option<Recommenda
     let candidates = request.candidates(&[], &stop.1).unwrap();
     let plan = candidates.plan().clone();
     assert_eq!(plan.points.len(), 1, "no change is loaded before it is tested");
-    let work = Work { plan: &plan, store: &(), progress: &stop, stop: &stop.1, share: Share::ALL };
+    let work = Work { plan: &plan, driver: Driver::new(&(), &stop, &stop.1), share: Share::ALL };
     let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     thread.install(|| request.recommend(candidates, &work, &|_, _| 12)).unwrap()
 }

@@ -21,12 +21,13 @@ use sim_core::sample::Sample;
 use sim_core::{Seed, SimDuration, Time};
 
 use super::simulation::{Finished, Setup, simulate};
-use super::{Progress, RangeRuns, Run};
+use super::{RangeRuns, Run};
 use crate::assessment::{self, Assessment, Evidence};
 use crate::cell::Cell;
 use crate::diagnosis::diagnose;
 use crate::metrics::combined::{self, Contribution};
 use crate::metrics::{self, pod_states::PodHistory};
+use crate::progress::{Progress, increments};
 use crate::record::{self, RunRecord};
 use crate::report;
 
@@ -148,8 +149,8 @@ impl<'a> Replications<'a> {
         // The part of a replication's progress that is its run with the estimates of the unknowns.
         let part = if inputs.open_unknowns(scenario).is_empty() { 1.0 } else { 0.5 };
         let ranges = RangeRuns { scenario, inputs, index, prepare, stop };
-        let estimate =
-            || self.simulate(index, index == 0, &|share, events| progress.advanced(index, part * share, events));
+        let report = increments(progress);
+        let estimate = || self.simulate(index, index == 0, &|share, events| report(part * share, events));
         let (finished, worst) = match has_idle_thread && part < 1.0 {
             true => rayon::join(estimate, || ranges.at_worst()),
             false => (estimate(), None),
@@ -180,7 +181,7 @@ impl<'a> Replications<'a> {
         let advanced = |share: f64, _| {
             let mut furthest = furthest.lock().expect(UNPOISONED);
             *furthest = furthest.max(share);
-            progress.advanced(index, part + (1.0 - part) * *furthest, events);
+            report(part + (1.0 - part) * *furthest, events);
         };
         let Some(evidence) = ranges.add_to(estimate.clone(), &advanced, has_idle_thread, worst.as_ref()) else {
             return Ended { evidence: Some(Arc::new(estimate)), stated, is_interrupted: true, overload: None, events };

@@ -18,7 +18,8 @@ mod weaknesses;
 use std::collections::BTreeMap;
 
 use gameday_loader::schema::split_reference;
-use gameday_studies::trials::runner::{Assumed, Error, Halt, Runner, TrialRunner};
+use gameday_studies::driver::Driver;
+use gameday_studies::trials::runner::{Assumed, Error, Halt, TrialRunner};
 use import::layout::Snapshot;
 use import::summary::Position;
 
@@ -56,7 +57,7 @@ pub struct Settings {
     pub accepted: BTreeMap<String, String>,
 }
 
-/// Audits `subject`. If the runner is stopped early, returns the findings so far.
+/// Audits `subject`. If the driver is stopped early, returns the findings so far.
 ///
 /// `progress` gets the candidates before the first simulation, and a line for each service as its drills end.
 ///
@@ -66,10 +67,10 @@ pub struct Settings {
 pub fn audit(
     subject: &Subject,
     settings: &Settings,
-    runner: &Runner<'_>,
+    driver: Driver<'_>,
     progress: &(dyn Fn(&str) + Sync),
 ) -> Result<Audit, Error> {
-    let runner = &TrialRunner::new(*runner);
+    let runner = &TrialRunner::new(driver);
     let (system, background, idle_losses, extent, gaps, audit) = Default::default();
     let mut auditor =
         Auditor { subject, settings, runner, progress, system, background, idle_losses, extent, gaps, audit };

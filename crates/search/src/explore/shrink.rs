@@ -3,8 +3,6 @@
 //! The faults come first, because a smaller system could fail under faults that the real one tolerates. A smaller
 //! system is accepted only if, without faults, it is as healthy as the original.
 
-use std::sync::atomic::Ordering;
-
 use sim_core::harm::Harm;
 use sim_core::search::shrink;
 
@@ -54,7 +52,7 @@ impl FaultSearch<'_> {
         let case = shrink(case, simpler, |case| {
             (!self.is_exhausted).then(|| {
                 if !self.subject.is_viable(case) {
-                    self.is_exhausted = self.limits.stop.load(Ordering::Relaxed);
+                    self.is_exhausted = self.limits.driver.is_stopped();
                     return false;
                 }
                 let found = self.confirm(case, goal, is_alike).filter(|_| self.is_sound(case) == Some(true));

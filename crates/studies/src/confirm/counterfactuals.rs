@@ -14,7 +14,7 @@ use sim_core::results::DegradedPeriod;
 
 use super::RUNS_MAX;
 use super::removable_events::{self, Removable, Timings};
-use crate::study::Progress;
+use gameday_analysis::Progress;
 
 /// A counterfactual run: a replay of the scenario with some events, such as faults, removed.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -27,7 +27,7 @@ use sim_core::{Ratio, metric};
 
 use self::call_counter::TrialStats;
 use self::trial::{TrialFault, Trials, sites};
-use crate::study::Progress;
+use gameday_analysis::Progress;
 
 /// The maximum number of services to test. The busiest are chosen.
 const SERVICES: u64 = 6;

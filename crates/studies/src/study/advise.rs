@@ -53,6 +53,7 @@ use self::reserved_progress::ReservedProgress;
 use self::runner::Runner;
 use super::definition::Request;
 use super::execute::Work;
+use crate::driver::Driver;
 
 /// The default budgets of `gameday advise`, in simulation events. The first takes about half a CPU minute. The second
 /// takes a few minutes, and is used only if the first finds no fix.
@@ -84,7 +85,7 @@ impl Request {
     ) -> io::Result<Option<Recommendation>> {
         let Candidates { mut configs, offers } = candidates;
         let base = configs.baseline.clone();
-        let Some(first) = simulate(&base, 1, work.stop) else { return Ok(None) };
+        let Some(first) = simulate(&base, 1, work.driver.stop) else { return Ok(None) };
         let points = 1 + offers.all.len() as u64;
         let [quick, thorough] = EVENTS.map(|events| events / first.run.results.events.max(1));
         let thorough = thorough.max(3 * points);
@@ -93,8 +94,8 @@ impl Request {
         let first_round = |planned: u64| (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
         let mut each = first_round(planned);
 
-        let progress = ReservedProgress::new(work.progress);
-        let work = &Work { progress: &progress, ..*work };
+        let progress = ReservedProgress::new(work.driver.progress);
+        let work = &Work { driver: Driver { progress: &progress, ..work.driver }, ..*work };
 
         let reported = configs.plan.metrics.len();
         let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.assessment);
@@ -126,13 +127,19 @@ impl Request {
         if needed > own {
             each = each.max(needed);
         }
-        let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
+        let diagnosis = if needed > 1 { simulate(&base, needed, work.driver.stop) } else { Some(first) };
         let Some(SampledReport { explanation: mut baseline, run: Run { overload, .. }, .. }) = diagnosis else {
             return Ok(None);
         };
         if overload.is_none() {
             // Ignore the result: if confirmation is interrupted, the triggers simply remain marked as inferred.
-            crate::confirm::confirm(&base.scenario, &base.inputs, &mut baseline, work.progress, work.stop);
+            crate::confirm::confirm(
+                &base.scenario,
+                &base.inputs,
+                &mut baseline,
+                work.driver.progress,
+                work.driver.stop,
+            );
         }
         let is_default = self.goal.as_deref() == Some(goal::DEFAULT);
         let standing = if is_default { goal::choose(&mut runner, &criteria, &baseline) } else { Standing::Curable };

@@ -7,9 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::Progress;
 use gameday_analysis::assessment::{Assessment, Evidence, assess_stored};
 use gameday_analysis::cell::{CellName, Fingerprint, strip_checksum, with_checksum};
 use gameday_analysis::metrics::over_replications;
@@ -21,7 +19,7 @@ use sim_core::rng::{hash_name, mix};
 use super::advise::{CHECK, fill_check_values};
 use super::configurations::Configurations;
 use super::plan::{Plan, Repeat};
-use super::work_sharing::{ClaimResult, Record, Store, gather, once};
+use crate::driver::{ClaimResult, Driver, Record, gather};
 
 /// The maximum number of result files. Larger sweeps store runs in batches, because shared file systems are slow with
 /// many small files.
@@ -45,12 +43,8 @@ impl Share {
 pub struct Work<'a> {
     /// The plan to execute.
     pub plan: &'a Plan,
-    /// The store for finished replications.
-    pub store: &'a dyn Store,
-    /// The receiver of progress reports.
-    pub progress: &'a dyn Progress,
-    /// Ends the work early when it turns true.
-    pub stop: &'a AtomicBool,
+    /// Runs and stores the replications.
+    pub driver: Driver<'a>,
     /// The shard that this process runs.
     pub share: Share,
 }
@@ -175,7 +169,7 @@ impl Work<'_> {
             // Sort by replication, so that each shard gets some runs of every configuration.
             wanted.order_by_key(|(_, replication)| *replication);
         }
-        self.progress.planned(wanted.len());
+        self.driver.progress.planned(wanted.len());
         let size = if is_fixed { wanted.len().div_ceil(FILES_MAX).next_power_of_two() } else { 1 };
         let batches: Vec<(usize, &[(usize, u32)])> = wanted.chunks(size).enumerate().collect();
         let all = gather(&batches, |&(number, cells)| {
@@ -211,14 +205,17 @@ impl Work<'_> {
     ) -> io::Result<ClaimResult<Vec<Sample>>> {
         let name =
             |&(point, replication): &(usize, u32)| CellName { point: self.plan.points[point].fingerprint, replication };
-        let shared = (self.store, self.stop);
         let is_reused = std::cell::Cell::new(false);
         let reused = || {
             is_reused.set(true);
-            self.progress.advanced(cells.len() as f64, 0);
+            self.driver.progress.advanced(cells.len() as f64, 0);
         };
         if let [cell] = cells {
-            let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.record(configurations, *cell)))?;
+            let mut got = self.driver.load_or_make(
+                name(cell),
+                reused,
+                is_mine.then_some(|| self.record(configurations, *cell)),
+            )?;
             // If a replication reused from another study lacks replica counts, add and store them now. `gameday merge`
             // cannot derive them later, because it does not load the scenarios.
             if let ClaimResult::Done(found) = &mut got
@@ -226,9 +223,9 @@ impl Work<'_> {
                 && !configurations.is_empty()
                 && self.plan.counts_replicas()
                 && found.cell.add_fixed_replicas(&configurations.get(cell.0).scenario)
-                && let Some(_claim) = self.store.claim(name(cell))?
+                && let Some(_claim) = self.driver.store.claim(name(cell))?
             {
-                self.store.save(name(cell), &*found)?;
+                self.driver.store.save(name(cell), &*found)?;
             }
             return Ok(got.map(|record| vec![self.sample(&record)]));
         }
@@ -236,7 +233,11 @@ impl Work<'_> {
         let runs = cells.iter().map(name).flat_map(|name| [name.point.0, u64::from(name.replication)]);
         let all = metrics.map(|word| hash_name(word)).chain(runs).fold(0, |hash, word| mix(hash ^ word));
         let run = || cells.iter().map(|cell| Some(self.sample(&self.record(configurations, *cell)?))).collect();
-        once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
+        self.driver.load_or_make(
+            CellName { point: Fingerprint(all), replication: cells[0].1 },
+            reused,
+            is_mine.then_some(run),
+        )
     }
 
     /// Simulates one replication of the configuration with index `point`. Returns `None` if the run was interrupted.
@@ -251,8 +252,13 @@ impl Work<'_> {
     }
 
     fn simulate(&self, loaded: &Loaded, replication: u32) -> Option<RunRecord> {
-        let mut record =
-            record::simulate_in_study(loaded, replication, self.plan.points.len(), self.progress, self.stop)?;
+        let mut record = record::simulate_in_study(
+            loaded,
+            replication,
+            self.plan.points.len(),
+            self.driver.progress,
+            self.driver.stop,
+        )?;
         if self.plan.counts_replicas() {
             record.cell.add_fixed_replicas(&loaded.scenario);
         }

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::assessment::{Assessment, assess_stored};
 use gameday_analysis::cell::{Cell, CellName, Fingerprint};
@@ -22,9 +21,8 @@ use sim_core::metric;
 use sim_core::miss::Missed;
 use sim_core::results::{Check, Verdict};
 
-use super::Progress;
 use super::configurations::Configurations;
-use super::work_sharing::{ClaimResult, Store, gather, once};
+use crate::driver::Driver;
 use crate::paired::{Margin, Paired};
 
 /// The maximum number of replications used to compare checks and harm. It is limited because all are in memory at once.
@@ -103,7 +101,7 @@ impl Observed {
     /// Simulates the scenario `loaded`, replacing its checks with `checks`. `point` is the scenario's fingerprint.
     /// Returns `None` if the run was stopped.
     ///
-    /// If `checks` equals the scenario's own checks, the replications are shared with `store`, so that a study does not
+    /// If `checks` equals the scenario's own checks, the replications are shared with the store, so that a study does not
     /// simulate them again.
     ///
     /// # Errors
@@ -113,21 +111,18 @@ impl Observed {
         (loaded, point): (&Loaded, Fingerprint),
         checks: &[Expect],
         replications: u32,
-        store: &dyn Store,
-        progress: &dyn Progress,
-        stop: &AtomicBool,
+        driver: Driver<'_>,
     ) -> io::Result<Option<Observed>> {
         let mut judged = loaded.clone();
         judged.scenario.expect = applicable_with(&loaded.scenario, &loaded.inputs, checks);
-        let store = if judged.scenario.expect == loaded.scenario.expect { store } else { &() };
-        let replications = Vec::from_iter(0..replications.min(REPLICATIONS_MAX));
-        progress.planned(replications.len());
-        let all = gather(&replications, |&replication| {
-            let simulate = || record::simulate_in_study(&judged, replication, 1, progress, stop);
-            once((store, stop), CellName { point, replication }, || progress.advanced(1.0, 0), Some(simulate))
-        })?;
-        let record = |claim| if let ClaimResult::Done(record) = claim { Some(record) } else { None };
-        Ok(all.into_iter().map(record).collect::<Option<_>>().map(Observed::of_records))
+        let store = if judged.scenario.expect == loaded.scenario.expect { driver.store } else { &() };
+        let jobs = Vec::from_iter(
+            (0..replications.min(REPLICATIONS_MAX)).map(|replication| (CellName { point, replication }, ())),
+        );
+        let simulate =
+            |_: &(), replication| record::simulate_in_study(&judged, replication, 1, driver.progress, driver.stop);
+        let records = Driver { store, ..driver }.run_all(&jobs, simulate, |record| record)?;
+        Ok(records.map(Observed::of_records))
     }
 
     /// Takes into account that a stored run of the variant had `verdict` over `size` replications. If it did not pass,

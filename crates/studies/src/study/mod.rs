@@ -7,7 +7,7 @@
 //!
 //! All points see identical traffic (common random numbers): a given replication has the same seed at every point, so
 //! differences are paired. Each replication at a point is a [`Cell`]. Cells are independent, named by their content and
-//! kept in a [`Store`], so a study can be stopped, sharded and resumed without changing its results.
+//! kept in a [`Store`](crate::driver::Store), so a study can be stopped, sharded and resumed without changing its results.
 //!
 //! A study has no digest: its cells run in any order, each is reproducible, and the analysis reads them in the order of
 //! the plan. It keeps one value per replication instead of pooling them, because it compares pairs.
@@ -32,7 +32,6 @@ mod stored_mean_comparison;
 mod study_assessment;
 mod timelines;
 mod varied_parameters;
-mod work_sharing;
 
 pub use advise::{
     Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
@@ -45,7 +44,6 @@ pub use contrast::Contrast;
 pub use definition::{MARGIN, Request, Variant};
 pub use execute::{Finished, Sample, Share, Work};
 pub use file_options::{Design, Precision, Replications, WarmUp};
-pub use gameday_analysis::Progress;
 pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
 pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
@@ -54,4 +52,3 @@ pub use stored_mean_comparison::Summary;
 pub use study_assessment::{Answer, StudyAssessment};
 pub use timelines::variants;
 pub use varied_parameters::{Factor, Level, split_outside};
-pub use work_sharing::{Claim, ClaimResult, Record, Store, gather, once};

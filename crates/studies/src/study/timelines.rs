@@ -8,7 +8,7 @@ use sim_core::results::Series;
 use sim_core::study::StudyResults;
 
 use super::plan::Plan;
-use super::work_sharing::{Record, Store};
+use crate::driver::{Record, Store};
 
 /// Returns the time series of the compared configurations. If a chart cannot show them all, the baseline and the
 /// winners come first.

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::{fmt, io};
 
@@ -13,34 +12,12 @@ use gameday_loader::unknown_values::assume;
 use sim_core::Time;
 use sim_core::rng::{hash_name, mix};
 
-use crate::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
+use crate::driver::Driver;
+use crate::study::{CellName, Fingerprint};
 use crate::trials::results::{Replication, Trial};
 
 /// At most this many variants are loaded at once.
 const BATCH_SIZE: usize = 32;
-
-/// The execution context of an analysis: the run store, the progress reporter and the stop flag.
-#[derive(Clone, Copy)]
-pub struct Runner<'a> {
-    store: &'a dyn Store,
-    progress: &'a dyn Progress,
-    stop: &'a AtomicBool,
-    takes_shortcuts: bool,
-}
-
-impl<'a> Runner<'a> {
-    /// Creates a runner that uses the current rayon thread pool until `stop` is set. Pass `&()` as `store` to keep no
-    /// results, or as `progress` to report none.
-    pub fn new(store: &'a dyn Store, progress: &'a dyn Progress, stop: &'a AtomicBool) -> Runner<'a> {
-        Runner { store, progress, stop, takes_shortcuts: true }
-    }
-
-    /// Sets whether to skip the simulations that are not needed for the answer, which is the default.
-    #[must_use]
-    pub fn with_shortcuts(self, takes_shortcuts: bool) -> Runner<'a> {
-        Runner { takes_shortcuts, ..self }
-    }
-}
 
 /// An error that prevents a capacity analysis or a review.
 #[derive(Debug)]
@@ -100,7 +77,7 @@ impl<T: Clone> Clone for Shared<T> {
 /// Threads can share a runner while they make the same [assumption](TrialRunner::assuming). Otherwise each needs a
 /// [fork](TrialRunner::fork).
 pub struct TrialRunner<'a> {
-    runner: Runner<'a>,
+    driver: Driver<'a>,
     replications: Shared<BTreeMap<CellName, Arc<Replication>>>,
     /// The trials so far, by variant and number of replications.
     trials: Shared<BTreeMap<(Fingerprint, u32), Arc<Trial>>>,
@@ -169,9 +146,9 @@ struct Job {
 }
 
 impl<'a> TrialRunner<'a> {
-    pub fn new(runner: Runner<'a>) -> TrialRunner<'a> {
+    pub fn new(driver: Driver<'a>) -> TrialRunner<'a> {
         TrialRunner {
-            runner,
+            driver,
             replications: Shared::default(),
             trials: Shared::default(),
             assumed: Shared::default(),
@@ -181,11 +158,11 @@ impl<'a> TrialRunner<'a> {
 
     /// A runner with the same store and the current assumption, whose memory is freed when it is dropped.
     pub fn fork(&self) -> TrialRunner<'a> {
-        TrialRunner { assumed: self.assumed.clone(), used: Arc::clone(&self.used), ..TrialRunner::new(self.runner) }
+        TrialRunner { assumed: self.assumed.clone(), used: Arc::clone(&self.used), ..TrialRunner::new(self.driver) }
     }
 
     pub fn takes_shortcuts(&self) -> bool {
-        self.runner.takes_shortcuts
+        self.driver.takes_shortcuts
     }
 
     /// Does `work`, whose trials make the given assumption.
@@ -203,7 +180,7 @@ impl<'a> TrialRunner<'a> {
 
     /// Returns `Halt::Stopped` if the stop flag is set.
     pub fn check_stop(&self) -> Result<(), Halt> {
-        if self.runner.stop.load(Ordering::Relaxed) { Err(Halt::Stopped) } else { Ok(()) }
+        if self.driver.is_stopped() { Err(Halt::Stopped) } else { Ok(()) }
     }
 
     /// Runs one trial for each list of overrides. An invalid variant gives a failed trial.
@@ -283,26 +260,25 @@ impl<'a> TrialRunner<'a> {
 
     /// Loads or simulates the first `replications` of each job, unless they are in memory.
     fn simulate(&self, jobs: &BTreeMap<Fingerprint, Job>, replications: u32) -> Result<(), Halt> {
-        let Runner { store, progress, stop, .. } = self.runner;
+        let Driver { progress, stop, .. } = self.driver;
         let all = jobs.keys().flat_map(|point| names(*point, replications));
-        let new: Vec<CellName> = all.filter(|name| !self.replications.lock().contains_key(name)).collect();
-        progress.planned(new.len());
-        let get = |name: &CellName| {
-            let simulate = || {
-                let Job { loaded, seed, calm_after } = &jobs[&name.point];
-                let mut loaded = Cow::Borrowed(&**loaded);
-                seed.iter().for_each(|seed| loaded.to_mut().scenario.seed = *seed);
-                let record = match calm_after {
-                    Some(fault_at) => record::simulate_until_calm(&loaded, *fault_at, progress, stop)?,
-                    None => record::simulate(&loaded, name.replication, None, progress, stop)?,
-                };
-                tracing::debug!(%name, events = record.cell.events, "simulated a replication");
-                Some(record)
+        let new = all.filter(|name| !self.replications.lock().contains_key(name));
+        let new = Vec::from_iter(new.map(|name| (name, (name, &jobs[&name.point]))));
+
+        let simulate = |(name, Job { loaded, seed, calm_after }): &(CellName, &Job), replication| {
+            let mut loaded = Cow::Borrowed(&**loaded);
+            if let Some(seed) = seed {
+                loaded.to_mut().scenario.seed = *seed;
+            }
+            let record = match calm_after {
+                Some(fault_at) => record::simulate_until_calm(&loaded, *fault_at, progress, stop)?,
+                None => record::simulate(&loaded, replication, None, progress, stop)?,
             };
-            Ok(once((store, stop), *name, || progress.advanced(1.0, 0), Some(simulate))?.map(Replication::new))
+            tracing::debug!(%name, events = record.cell.events, "simulated a replication");
+            Some(record)
         };
-        for (result, name) in gather(&new, get).map_err(Halt::Store)?.into_iter().zip(new) {
-            let ClaimResult::Done(replication) = result else { return Err(Halt::Stopped) };
+        let done = self.driver.run_all(&new, simulate, Replication::new).map_err(Halt::Store)?.ok_or(Halt::Stopped)?;
+        for (replication, (name, _)) in done.into_iter().zip(new) {
             self.used.lock().insert(name);
             self.replications.lock().insert(name, Arc::new(replication));
         }

@@ -9,11 +9,11 @@ use std::hash::Hasher;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use gameday_analysis::Progress;
 use gameday_loader::Loaded;
 use gameday_loader::schema::Scenario;
 use gameday_loader::text::Source;
 use gameday_studies::confirm::{RUNS_MAX, confirm, without};
-use gameday_studies::study::Progress;
 use models::world::{Event, Fact, World};
 use rayon::prelude::*;
 use sim_core::digest::Digest;

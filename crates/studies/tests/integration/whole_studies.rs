@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use gameday_studies::driver::Driver;
+use gameday_studies::driver::{Claim, Record, Store};
 use gameday_studies::study::*;
 use sim_core::study::StudyResults;
 
@@ -67,7 +69,7 @@ impl Store for Memory {
 }
 
 fn work<'a>(prepared: &'a Study, store: &'a Memory, stop: &'a AtomicBool, share: Share) -> Work<'a> {
-    Work { plan: &prepared.plan, store, progress: &(), stop, share }
+    Work { plan: &prepared.plan, driver: Driver::new(store, &(), stop), share }
 }
 
 fn run_on(prepared: &Study, store: &Memory, threads: usize) -> StudyResults {

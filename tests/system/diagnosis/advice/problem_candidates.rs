@@ -4,7 +4,9 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gameday_studies::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
+use gameday_analysis::Progress;
+use gameday_studies::driver::{Claim, Driver, Record, Store};
+use gameday_studies::study::{CellName, Fingerprint, Reason, Request, Share, Work};
 
 use super::{SPIKE, Subject, is_recommended, reasons};
 
@@ -99,7 +101,7 @@ fn a_candidate_that_panics_is_reported() {
     let best = ["components.pool.max=51"];
     let target = plan.points[1..].iter().find(|point| point.levels[0].settings == best).unwrap().fingerprint;
     let injector = PanicInjector { target, is_armed: AtomicBool::new(false) };
-    let work = Work { plan: &plan, store: &injector, progress: &injector, stop: &stop, share: Share::ALL };
+    let work = Work { plan: &plan, driver: Driver::new(&injector, &injector, &stop), share: Share::ALL };
     let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     let found = thread.install(|| request.recommend(candidates, &work, &|_, _| 30)).unwrap().unwrap();
     let rejection = found.rejected.iter().find(|rejection| rejection.set == best).unwrap();

@@ -2,6 +2,7 @@
 //!
 //! docs/reference/search.md has the command and the results.
 
+use gameday_studies::driver::Driver;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ::search::{Goal, Limits, SearchedScenario, Strategy, explore};
@@ -29,7 +30,7 @@ fn runs_to_find((name, goal): (&str, &str), seed: u64, strategy: Strategy) -> Op
     let mut subject = SearchedScenario::read(&file, &[format!("seed={seed}")], &[goal.to_owned()]).unwrap();
     let stop = AtomicBool::new(false);
     let found = |_: &Goal| stop.store(true, Ordering::Relaxed);
-    let limits = Limits { runs: RUNS_MAX, stop: &stop, store: &(), progress: &(), found: &found };
+    let limits = Limits { runs: RUNS_MAX, driver: Driver::new(&(), &(), &stop), found: &found };
     let (outcome, _) = explore(&mut subject, &[], &limits, strategy).unwrap();
     assert!(outcome.missed.is_empty(), "{name} is harmed without faults on seed {seed}");
     outcome.finding.map(|_| outcome.runs)

@@ -11,7 +11,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use gameday_analysis::run::{Progress, Run, run};
+use gameday_analysis::Progress;
+use gameday_analysis::run::{Run, run};
 use gameday_loader::text::Source;
 use rayon::prelude::*;
 
@@ -31,7 +32,7 @@ const GENERATOR_SEEDS: u64 = 60;
 struct StopEarly(AtomicBool);
 
 impl Progress for StopEarly {
-    fn advanced(&self, _replication: u32, _share: f64, _events: u64) {
+    fn advanced(&self, _share: f64, _events: u64) {
         self.0.store(true, Ordering::Relaxed);
     }
 }

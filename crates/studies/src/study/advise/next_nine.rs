@@ -29,7 +29,8 @@ pub use self::design::EstimatedDesign;
 use self::design::Estimator;
 use super::candidates::{levels_of, offered};
 use super::runner::same_paths;
-use crate::study::{Factor, Level, Progress};
+use crate::study::{Factor, Level};
+use gameday_analysis::Progress;
 
 /// The most changes in a set.
 const ROUNDS_MAX: usize = 6;

@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use crate::study::Progress;
+use gameday_analysis::Progress;
 
 pub(super) struct ReservedProgress<'a> {
     shown: &'a dyn Progress,

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::assessment::{Assessment, Evidence, assess};
 use gameday_loader::layout::each_call;
@@ -22,8 +22,7 @@ pub(super) struct Runner<'a> {
     pub(super) samples: Vec<Vec<Sample>>,
     /// The assessments so far, by configuration and number of replications.
     assessments: RefCell<BTreeMap<(usize, usize), Rc<Assessment>>>,
-    /// Supplies the result store, the progress receiver and the stop flag. The plan and scenarios in `work` are
-    /// ignored.
+    /// Supplies the driver and the shard. Its plan is ignored.
     work: &'a Work<'a>,
 }
 
@@ -38,14 +37,14 @@ impl<'a> Runner<'a> {
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        self.work.stop.load(Ordering::Relaxed)
+        self.work.driver.is_stopped()
     }
 
     /// Tells the user that `point` is the best change so far.
     pub(super) fn announce(&self, point: usize) {
         let Level { label, settings } = self.change(point);
         let caveat = if self.repeats_calls(point) { " (only if the calls are safe to repeat)" } else { "" };
-        self.work.progress.found(&format!("{label}{caveat}"), settings);
+        self.work.driver.progress.found(&format!("{label}{caveat}"), settings);
     }
 
     /// Whether the configuration `point` sends some call again in more cases than the baseline does.
@@ -56,7 +55,7 @@ impl<'a> Runner<'a> {
     /// Calls `add` with the configuration set and the stop flag, then creates an empty sample list for each new
     /// configuration.
     pub(super) fn grow<T>(&mut self, add: impl FnOnce(&mut ConfigurationSet, &AtomicBool) -> T) -> T {
-        let result = add(&mut self.configs, self.work.stop);
+        let result = add(&mut self.configs, self.work.driver.stop);
         self.samples.resize(self.configs.plan.points.len(), Vec::new());
         result
     }

@@ -19,9 +19,10 @@ use sim_core::results::{Check, Verdict};
 
 use super::healthy_releases::blocks_healthy_release;
 use super::{CHECKING, RANKING};
+use crate::study::Level;
 use crate::study::advise::candidates::changed_test;
 use crate::study::advise::runner::repeats_calls;
-use crate::study::{Level, Progress};
+use gameday_analysis::Progress;
 
 /// The replays of at most this many causes are run, each with at least this part of the downtime.
 const CAUSES_MAX: usize = 3;
