@@ -7,6 +7,7 @@ mod audit;
 mod availability;
 mod capacity;
 mod command_groups;
+mod drills;
 mod execution;
 mod gate;
 mod help_examples;
@@ -32,6 +33,7 @@ use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 pub(crate) use command_groups::command;
+use drills::Drills;
 pub(crate) use execution::{Execution, ProgressStyle, Sharing, Threads, TimeLimit, Trials};
 use gameday_syntax::composition::Combination;
 pub(crate) use gate::Gate;

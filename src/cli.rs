@@ -28,7 +28,7 @@ pub fn main(registry: Registry) -> ExitCode {
         console.warning(&format!("{error:#}"));
     }
     let work = || {
-        crate::whole_file::survive_size_limit()?;
+        interrupt::survive_size_limit()?;
         registry
             .install()
             .map_err(anyhow::Error::from)

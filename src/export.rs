@@ -1,7 +1,5 @@
 //! Writes the formats of `run --export`. See docs/reference/output.md.
 
-mod chaos_mesh;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -17,9 +15,9 @@ use gameday_loader::Loaded;
 use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};
-use crate::results_folder::Folder;
+use gameday_store::results_folder::Folder;
 
-pub(crate) use self::chaos_mesh::FILE as CHAOS_MESH_FILE;
+pub(crate) use gameday_chaos_mesh::FILE as CHAOS_MESH_FILE;
 
 /// How often an export that is in progress checks for Ctrl-C.
 const POLL: Duration = Duration::from_millis(50);
@@ -150,7 +148,7 @@ fn files(
         Export::ChaosMesh => {
             let title = format!("The faults of \"{}\", replication {number} of seed {}", scenario.name, results.seed);
             let manifest;
-            (manifest, gaps) = chaos_mesh::manifest(&title, scenario, inputs, index, stop)?;
+            (manifest, gaps) = gameday_chaos_mesh::manifest(&title, scenario, inputs, index, stop)?;
             vec![file(CHAOS_MESH_FILE, manifest)]
         }
         #[cfg(feature = "parquet")]

@@ -20,7 +20,7 @@ pub(crate) fn check(path: Option<&Path>) -> anyhow::Result<()> {
 /// Writes a new file that extends `original`, and gives the scenario text `changed`. Of the `overrides` that the command
 /// had, the file keeps the selection by name.
 pub(crate) fn save(path: &Path, original: (&str, &[String]), changed: &str, comment: &str) -> anyhow::Result<()> {
-    let written = crate::whole_file::create(path, &text(path, original, changed, comment)?);
+    let written = gameday_store::whole_file::create(path, &text(path, original, changed, comment)?);
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 

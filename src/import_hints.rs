@@ -10,8 +10,8 @@ use gameday_calibration::Recordings;
 use gameday_loader::text::{Code, Diagnostic, Diagnostics};
 use gameday_syntax::source::has_ron_extension;
 
-use crate::commands::import::SNIFFED_BYTES;
 use crate::shell_command::quoted_path;
+use gameday_repository::versions::SNIFFED_BYTES;
 
 /// Rewrites the errors about importable files so that they suggest `gameday import`. Codes and locations are kept.
 pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {

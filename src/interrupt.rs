@@ -68,6 +68,13 @@ pub(crate) fn exit_at_once() -> anyhow::Result<()> {
     ctrlc::set_handler(exit).context("cannot install the Ctrl-C handler")
 }
 
+/// Makes a write beyond `ulimit -f` fail with an error. By default, a signal ends the process before it can clean up.
+pub(crate) fn survive_size_limit() -> std::io::Result<()> {
+    #[cfg(unix)]
+    signal_hook::flag::register(signal_hook::consts::SIGXFSZ, std::sync::Arc::default())?;
+    Ok(())
+}
+
 /// A limit on the wall-clock time of the whole process.
 pub(crate) struct Budget {
     limit: Option<Duration>,

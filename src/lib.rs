@@ -36,19 +36,12 @@ mod import_hints;
 mod interrupt;
 mod logging;
 mod progress;
-mod project;
 mod reference;
 mod replication;
-mod results_folder;
-mod scenario_files;
 mod shell_command;
-mod stored_results;
 mod study;
-mod targets;
-mod text_table;
 mod threads;
 mod trials;
-mod whole_file;
 
 pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};
 

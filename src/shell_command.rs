@@ -5,8 +5,8 @@
 
 use std::path::{Path, PathBuf};
 
-pub(crate) use gameday_api::shell_words::{options, quoted};
 use gameday_files::paths::{in_real_folder, shown};
+pub(crate) use reports::shell_words::{options, quoted};
 
 /// Options that take a value and do not affect results.
 const WITH_VALUE: [&str; 11] = [

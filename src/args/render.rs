@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use gameday_repository::boundary::disk;
+use import::layout::Request;
 
 use super::{COMPOSE, HELM};
 
@@ -34,4 +36,20 @@ pub(crate) struct RenderOptions {
     /// File of variables for Compose, instead of .env; repeatable
     #[arg(help_heading = COMPOSE, long, value_name = "FILE")]
     pub(crate) env_file: Vec<PathBuf>,
+}
+
+impl RenderOptions {
+    /// A request with these options, and no inputs yet.
+    pub(crate) fn request(&self) -> Request {
+        let mut request = Request::default();
+        request.values.clone_from(&self.values);
+        request.helm_set.clone_from(&self.helm_set);
+        request.api_versions.clone_from(&self.api_versions);
+        request.skip_missing_charts = self.skip_missing_charts;
+        request.download = self.download;
+        request.options.profiles.clone_from(&self.profile);
+        request.options.env_files = self.env_file.iter().map(|file| file.to_string_lossy().into_owned()).collect();
+        request.disk = disk();
+        request
+    }
 }

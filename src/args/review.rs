@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::{CHECKS, Gate, Overrides, RESULTS, RUNS, RenderOptions, Seed, Trials};
+use super::{CHECKS, Drills, Gate, RESULTS, RenderOptions, Trials};
 
 #[derive(Debug, Args)]
 pub(crate) struct ReviewArgs {
@@ -18,16 +18,8 @@ pub(crate) struct ReviewArgs {
     /// Review only this target of the folder (see `audit --list`); repeatable
     #[arg(long, value_name = "NAME")]
     pub(crate) target: Vec<String>,
-    /// Rates, service times, calls and SLOs to apply to both versions (see `import --write-assumptions`)
-    #[arg(help_heading = RUNS, long, value_name = "FILE")]
-    pub(crate) assume: Option<String>,
     #[command(flatten)]
-    pub(crate) seed: Seed,
-    #[command(flatten)]
-    pub(crate) overrides: Overrides,
-    /// Maximum number of seeds per drill, at least 10; they are added until its result is clear
-    #[arg(help_heading = RUNS, long, value_name = "N", default_value = "90", value_parser = clap::value_parser!(u32).range(10..=10_000))]
-    pub(crate) cap: u32,
+    pub(crate) drills: Drills,
     /// Folder for completed runs and results; an interrupted command resumes from it [default: results/review]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,

@@ -2,16 +2,14 @@
 //!
 //! The ranking algorithm is in `gameday_studies::study`. This module sets its budget and prints the ranking.
 
-mod answer;
-mod json;
 mod over;
-mod text;
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
+use gameday_answers::advise::{answer, json, text};
 use gameday_loader::text::{Code, Diagnostic, Diagnostics};
 use gameday_studies::driver::{Driver, Store};
 use gameday_studies::study::{Factor, Request, Share, Work};
@@ -22,9 +20,9 @@ use crate::console::Console;
 use crate::exit::{Exit, FailOn};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
-use crate::results_folder::{self, Kind};
 use crate::study::{StudyFolder, save_and_print, stopped};
 use crate::{extension_file, shell_command, threads};
+use gameday_store::results_folder::{self, Kind};
 
 /// Runs are planned to fill only this fraction of the remaining time, because some candidate changes make a run slower.
 const PLANNED: f64 = 0.8;
@@ -82,7 +80,8 @@ fn advise_until(
         return Ok(without_baseline(args, place.as_ref(), console));
     };
     let advice = &recommendation.advice;
-    let addition = answer::addition(&recommendation, args);
+    let addition =
+        answer::addition(&recommendation, &shell_command::scenario_in_report(&args.file, &args.overrides.all()));
     let exit =
         save_and_print(&advice.results, (&recommendation.plan, addition), place, console, || match args.format {
             Format::Json => console.result(&format!("{:#}\n", json::data(&recommendation))),

@@ -1,8 +1,5 @@
 //! `gameday availability`: estimates the availability of a scenario over a long period. See docs/guides/availability.md.
 
-mod stored_batches;
-mod summary;
-
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -18,17 +15,17 @@ use serde_json::json;
 use sim_core::condition::is_judged;
 use sim_core::results::Verdict;
 
-use self::stored_batches::StoredBatches;
-use self::summary::{Replays, Summariser};
 use crate::args::{AvailabilityArgs, Format};
 use crate::console::Console;
 use crate::exit::{Exit, Judgement};
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
-use crate::results_folder::{self, Folder, Kind};
-use crate::stored_results::{Simulator, marked};
-use crate::study::Cells;
 use crate::{extension_file, shell_command, threads, trials};
+use gameday_answers::availability::{Replays, Summariser};
+use gameday_store::Cells;
+use gameday_store::format::marked;
+use gameday_store::results_folder::{Folder, Kind};
+use gameday_store::stored_batches::StoredBatches;
 
 /// The part of the wall-clock budget that is reserved for writing the results.
 const RESERVED: Duration = Duration::from_millis(300);
@@ -136,12 +133,7 @@ fn effort(args: &AvailabilityArgs) -> Effort {
 fn begin(args: &AvailabilityArgs) -> anyhow::Result<Cells> {
     let stem = args.overrides.selection.stem(&args.file);
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-availability")));
-    let folder = Folder::begin(&place, Kind::Availability)?;
-
-    let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "availability": true }));
-    let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
-    written.with_context(|| format!("cannot write to {}", place.display()))?;
-    Ok(Cells { folder, simulator: Simulator::current() })
+    Cells::begin(&place, Kind::Availability)
 }
 
 fn summarise(estimation: Estimation<'_>, estimate: &Estimate<'_>, stop: &AtomicBool) -> (Availability, Replays) {
@@ -202,10 +194,7 @@ fn write_report(
         reports::html::availability(result, &shell_command::command(std::slice::from_ref(&args.file))),
     )?;
     folder.write("availability.json", data)?;
-    folder.finish(
-        json!({ "gameday": env!("CARGO_PKG_VERSION"), "availability": true, "interrupted": result.stopped_early }),
-        console,
-    )?;
+    folder.finish(Kind::Availability.manifest_with(result.stopped_early), &|text| console.warning(text))?;
     Ok(())
 }
 

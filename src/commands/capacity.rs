@@ -2,12 +2,10 @@
 //! load. See docs/guides/capacity-planning.md.
 
 mod files;
-mod text;
 
 use std::path::Path;
 
-use anyhow::Context;
-use gameday_capacity::{Capacity, Question, Status, Survive};
+use gameday_capacity::{Capacity, Question, Status, Survive, text};
 use gameday_studies::trials::runner::Error;
 use serde_json::json;
 
@@ -15,10 +13,10 @@ use crate::args::{CapacityArgs, Format, Lost};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::interrupt::{self};
-use crate::results_folder::{self, Folder, Kind};
-use crate::stored_results::{Simulator, marked};
-use crate::study::Cells;
 use crate::{extension_file, shell_command, trials};
+use gameday_store::Cells;
+use gameday_store::format::marked;
+use gameday_store::results_folder::Kind;
 
 pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result<Exit> {
     extension_file::check(args.save.as_deref())?;
@@ -101,11 +99,7 @@ fn with_options(mut question: Question, args: &CapacityArgs) -> Question {
 fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
     let stem = args.overrides.selection.stem(&args.file);
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-capacity")));
-    let folder = Folder::begin(&place, Kind::Capacity)?;
-    let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true }));
-    let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
-    written.with_context(|| format!("cannot write to {}", place.display()))?;
-    Ok(Cells { folder, simulator: Simulator::current() })
+    Cells::begin(&place, Kind::Capacity)
 }
 
 /// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.

@@ -2,9 +2,6 @@
 //!
 //! With `--fail-on-regression` it is a CI gate. See docs/reference/ci.md.
 
-mod answer;
-mod gate;
-mod resilience_score_check;
 mod stored_results;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use gameday_analysis::record::RunRecord;
+use gameday_answers::compare::answer;
+use gameday_answers::compare::gate::Gate;
 use gameday_loader::text::Diagnostics;
 use gameday_studies::driver::Record;
 use gameday_studies::paired::relative_change;
@@ -20,7 +19,6 @@ use gameday_studies::study::gate::{Change, Observed, REPLICATIONS_MAX};
 use gameday_studies::study::{
     CellName, Contrast, MARGIN, Replications, Request, StudyAssessment, Variant, across_metrics, split_outside,
 };
-use gate::Gate;
 use reports::ranking::Ranking;
 use reports::terminal::ranked_study;
 use serde_json::json;
@@ -32,11 +30,13 @@ use stored_results::Recordings;
 use crate::args::{CompareArgs, Format, Selection, StudyArgs};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
-use crate::results_folder::{self, Kind};
-use crate::stored_results::sweep::{self, StoredPlan};
-use crate::stored_results::{Simulator, marked, merged};
-use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, rank, save_and_print};
+use crate::study::{Addition, Ended, Session, StudyFolder, rank, save_and_print};
 use crate::{import_hints, shell_command};
+use gameday_store::Simulator;
+use gameday_store::cell_files;
+use gameday_store::format::{marked, merged};
+use gameday_store::results_folder::{self, Kind};
+use gameday_store::stored_sweep::{self, StoredPlan};
 
 /// A comparison cannot pass if a metric is worse by this fraction, unless `--fail-on-regression` allows more.
 const FAR_WORSE: f64 = 0.5;
@@ -72,7 +72,7 @@ pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<E
     if kept < places.len() || !args.set.is_empty() || !args.common().is_empty() || !args.experiment.is_empty() {
         bail!("a study's results can be compared only with another study's, without --set or --common");
     }
-    let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
+    let studies = places.iter().map(|path| Ok((path.display().to_string(), stored_sweep::results(path)?)));
     let studies: Vec<(String, StudyResults)> = studies.collect::<anyhow::Result<_>>()?;
     let margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
     let results = across_metrics(&studies, &args.study.metric, margin).map_err(anyhow::Error::msg)?;
@@ -119,7 +119,7 @@ fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
         let records = cells.collect();
         (label, Observed::of_records(records))
     };
-    Ok(sweep::results(place)?.points.into_iter().map(|point| observed(point.label)).collect())
+    Ok(stored_sweep::results(place)?.points.into_iter().map(|point| observed(point.label)).collect())
 }
 
 fn show(

@@ -12,8 +12,8 @@ use gameday_syntax::tree::Item;
 use crate::args::FmtArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::scenario_files;
-use crate::whole_file::replace;
+use gameday_store::scenario_files;
+use gameday_store::whole_file::replace;
 
 const STANDARD_INPUT: &str = "-";
 

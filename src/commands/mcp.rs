@@ -128,7 +128,7 @@ impl McpServer {
             .args(argv)
             .env("COLUMNS", "120")
             .env(progress::JSON_VARIABLE, "1")
-            .env(super::import::BOUNDARY_VARIABLE, &self.folder)
+            .env(gameday_repository::boundary::BOUNDARY_VARIABLE, &self.folder)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

@@ -12,10 +12,11 @@ use gameday_studies::study::{Configurations, Finished, Share, Work, analyse};
 use crate::args::MergeArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::results_folder::{self, PLAN};
-use crate::stored_results::Simulator;
-use crate::stored_results::sweep::{self, StoredPlan};
-use crate::study::{StudiedScenario, StudyFolder, cell_files, conclude_sweep};
+use crate::study::{StudiedScenario, StudyFolder, conclude_sweep};
+use gameday_store::Simulator;
+use gameday_store::cell_files;
+use gameday_store::results_folder::{self, PLAN};
+use gameday_store::stored_sweep::{self, StoredPlan};
 
 pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit> {
     let first = &args.folders[0];
@@ -38,9 +39,9 @@ pub(crate) fn merge(args: &MergeArgs, console: &Console) -> anyhow::Result<Exit>
     let (results, samples) = match work.run_on(&Configurations::default())? {
         Finished::Whole(samples) => (analyse(plan, &samples), samples),
         // Fall back to the stored summary, because a finished sweep may have been archived without its individual runs.
-        Finished::Missing(_) if cell_files(first)?.is_empty() && first.join(sweep::STUDY).exists() => {
-            console.note(&format!("{} has no individual runs; using its {}", first.display(), sweep::STUDY));
-            (sweep::results(first)?, vec![Vec::new(); plan.points.len()])
+        Finished::Missing(_) if cell_files(first)?.is_empty() && first.join(stored_sweep::STUDY).exists() => {
+            console.note(&format!("{} has no individual runs; using its {}", first.display(), stored_sweep::STUDY));
+            (stored_sweep::results(first)?, vec![Vec::new(); plan.points.len()])
         }
         Finished::Missing(missing) => bail!(
             "{missing} runs are missing; merge the folders of the other shards too, or run the rest with: {} --out {}",

@@ -12,9 +12,9 @@ use import::layout::targets::discover;
 use crate::args::NewArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::project::{self, Project};
-use crate::stored_results::data_files;
-use crate::{shell_command, targets};
+use crate::shell_command;
+use gameday_repository::project::{self, Project};
+use gameday_store::data_files;
 
 /// The name, description and text of each template.
 const TEMPLATES: &[(&str, &str, &str)] = &[
@@ -34,8 +34,6 @@ const TEMPLATES: &[(&str, &str, &str)] = &[
 
 /// How the workflows name the Action. gameday has no public address, so the default is a copy in the user's repository.
 const LOCAL_ACTION: &str = "uses: ./.gameday";
-/// The folder of that copy, at the root of the repository.
-pub(super) const SOURCE_FOLDER: &str = ".gameday";
 /// The inputs with which a job checks out submodules only to get that folder. A review needs the user's own too.
 const SOURCE_CHECKOUT: &str = "          submodules: true
           # A private submodule needs this secret: a token that can read both it and this repository.
@@ -127,7 +125,7 @@ fn ci(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
 fn project(out: &Path, console: &Console) -> anyhow::Result<Exit> {
     let folder = project::joined(out.parent().unwrap_or(Path::new("")), "");
     let mut request = Request::default();
-    request.disk = targets::disk();
+    request.disk = gameday_repository::boundary::disk();
     let found = discover(&folder, &request)?;
     ensure!(!found.is_empty(), "{} has no deployment; `gameday import` says what it lacks", folder.display());
     write(&Project::text(&found), Some(out), console)?;
@@ -142,7 +140,7 @@ pub(super) fn write(text: &str, out: Option<&Path>, console: &Console) -> anyhow
         Some(path) => {
             let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
             folder.with_context(|| format!("cannot write {}", path.display()))?;
-            let file = crate::whole_file::create(path, text);
+            let file = gameday_store::whole_file::create(path, text);
             if file.as_ref().is_err_and(|error| error.kind() == ErrorKind::AlreadyExists) {
                 bail!("{} already exists; choose another name", path.display());
             }

@@ -19,7 +19,7 @@ use super::play::assets::{HTML, MODULES, SCRIPTS, STYLES};
 use crate::args::PageArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::stored_results::Simulator;
+use gameday_store::Simulator;
 
 /// The modules that only this page has, each after those that it imports.
 const OWN_MODULES: [&str; 7] = [

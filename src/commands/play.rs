@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 use crate::args::PlayArgs;
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::stored_results::data_files;
 use crate::{browser, extension_file, replication};
+use gameday_store::data_files;
 
 /// The wall-clock time for which the server simulates before it responds to a request from the page.
 const SLICE: Duration = Duration::from_millis(100);
@@ -96,7 +96,7 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
         data_files::extract(&missing, original)?;
     }
     let path = unused_path(original);
-    let written = crate::whole_file::create(&path, text);
+    let written = gameday_store::whole_file::create(&path, text);
     written.with_context(|| format!("cannot write {} (copy the text from the Scenario tab)", path.display()))?;
     Ok(path)
 }

@@ -1,40 +1,27 @@
 //! `gameday review`: runs failure experiments (drills) on the old and new versions of a system, and reports what the
 //! change makes worse. See docs/guides/review.md.
 
-mod changed_files;
-mod changed_settings;
-mod git;
-pub(super) mod locations;
-mod neighbours;
-mod other_targets;
-pub(super) mod output;
-mod pairs;
-pub(super) mod reviewer;
-pub(super) mod versions;
-
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
-use gameday_review::{Proposal, Review, Side, Verdict};
+use gameday_review::{Proposal, Review, Side};
 use reports::review::Report;
 use serde_json::json;
-use sim_core::results;
 
-use self::changed_files::ChangedFiles;
-use self::locations::Locations;
-use self::pairs::Versions;
-use self::reviewer::{Failure, Reviewer};
 use super::run::ci;
 use crate::args::{ReviewArgs, ReviewFormat};
 use crate::console::Console;
 use crate::exit::{Exit, Judgement};
 use crate::interrupt::{self};
-use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command::quoted_path;
-use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::Cells;
-use crate::targets::check_links;
 use crate::trials;
+use gameday_repository::Failure;
+use gameday_repository::boundary::check_links;
+use gameday_repository::locations::Locations;
+use gameday_repository::review::{ChangedFiles, Checkout, Reviewer, Versions, output};
+use gameday_store::Cells;
+use gameday_store::data_files;
+use gameday_store::format::marked;
+use gameday_store::results_folder::{Folder, Kind};
 
 const DATA: &str = "review.json";
 
@@ -44,21 +31,22 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     let place = args.out.clone().unwrap_or_else(|| Path::new("results").join("review"));
     ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &place)?;
     check_links(args.files.iter().chain(&args.render.values).chain(&args.render.env_file))?;
-    let checkout = args.base.as_deref().map(|base| git::Checkout::new(base, &args.files)).transpose()?;
+    let checkout = args.base.as_deref().map(|base| Checkout::new(base, &args.files)).transpose()?;
     if checkout.as_ref().is_some_and(|checkout| checkout.lacks_merge_base) {
         console.warning(
             "this clone lacks the commit at which the branch left its base, so the review compares with the tip of the \
              base, and takes its newer commits for changes; run `git fetch --unshallow`",
         );
     }
-    let versions = Versions::new(args, checkout.as_ref())?;
+    let options = args.drills.options(&args.files, &args.target, &args.render);
+    let versions = Versions::new(&options, checkout.as_ref())?;
     let changed = match &checkout {
         Some(checkout) => checkout.changed_files()?,
         None => ChangedFiles::between(&args.files[0], &args.files[1]),
     };
     let changed = changed.without(&place);
     let mut locations = Locations::new(&versions.paths[1][0]).with_changed(changed.paths());
-    let cells = begin(&place, Kind::Review)?;
+    let cells = Cells::begin(&place, Kind::Review)?;
     let answer = trials::run(&args.trials, &cells, console, |driver, _| {
         Reviewer::new(&versions, driver).run(&changed, &mut locations)
     })?;
@@ -78,28 +66,10 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     if interrupt::is_requested() {
         return Ok(Exit::Interrupted);
     }
-    Ok(match args.gate.exit(verdict(&review), Exit::Regression, console) {
+    Ok(match args.gate.exit(output::verdict(&review), Exit::Regression, console) {
         Exit::Pass if review.stopped_early => Exit::Failure,
         exit => exit,
     })
-}
-
-fn verdict(review: &Review) -> results::Verdict {
-    match review.verdict {
-        Verdict::Regression => results::Verdict::Fail,
-        Verdict::NoRegression => results::Verdict::Pass,
-        _ => results::Verdict::Inconclusive,
-    }
-}
-
-/// Opens the results folder, which keeps the completed runs.
-pub(super) fn begin(place: &Path, kind: Kind) -> anyhow::Result<Cells> {
-    let folder = Folder::begin(place, kind)?;
-    let key = if kind == Kind::Audit { "audit" } else { "review" };
-    let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), key: true }));
-    let written = folder.write_now(results_folder::PLAN, format!("{plan:#}\n"));
-    written.with_context(|| format!("cannot write to {}", place.display()))?;
-    Ok(Cells { folder, simulator: Simulator::current() })
 }
 
 /// Returns the file names of the old and new scenarios that reproduce the finding at `index`.
@@ -145,10 +115,7 @@ fn publish(
         folder.write("review.sarif", &sarif)?;
         folder.write("report.html", report.html())?;
         folder.write(DATA, &data)?;
-        folder.finish(
-            json!({ "gameday": env!("CARGO_PKG_VERSION"), "review": true, "interrupted": review.stopped_early }),
-            console,
-        )?;
+        folder.finish(Kind::Review.manifest_with(review.stopped_early), &|text| console.warning(text))?;
     }
     console.report(&page);
     let is_strict = args.gate.fail_on().rejects(Judgement::Inconclusive);

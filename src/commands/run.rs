@@ -15,7 +15,7 @@ use std::{io, slice};
 use gameday_analysis::built_in;
 use gameday_analysis::report::{self, Report, SampledReport};
 use gameday_analysis::run::Run;
-use gameday_api::summary;
+use gameday_answers::summary;
 use gameday_loader::Loaded;
 use gameday_loader::text::{Diagnostics, Source};
 use reports::terminal;
@@ -28,9 +28,9 @@ use crate::args::{Export, Format, ProgressStyle, Repetitions, RunArgs, Threads};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn, Judgement};
 use crate::progress::{Reporter, StudyReporter};
-use crate::results_folder::{Folder, Kind};
-use crate::stored_results::data_files;
 use crate::{browser, export, interrupt, shell_command, threads};
+use gameday_store::data_files;
+use gameday_store::results_folder::{Folder, Kind};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;

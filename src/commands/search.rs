@@ -4,9 +4,6 @@
 //! never overwritten, because the user may have edited it.
 
 mod earlier_copies;
-mod output;
-mod page;
-mod scope;
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +14,7 @@ use anyhow::Context;
 use gameday_analysis::Progress;
 use gameday_studies::driver::{Driver, Store};
 use gameday_studies::study::Fingerprint;
-use output::{FindingAnalysis, SearchReport};
+use search::text::{FindingAnalysis, SearchReport, counted, page};
 use search::{Finding, Goal, Limits, ScheduledFault, SearchedScenario, Strategy};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
@@ -28,11 +25,12 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::interrupt::{self, Budget};
 use crate::progress::StudyReporter;
-use crate::results_folder::{self, Folder, Kind};
 use crate::shell_command;
-use crate::stored_results::{Simulator, data_files, marked};
-use crate::study::Cells;
 use crate::threads;
+use gameday_store::Cells;
+use gameday_store::format::marked;
+use gameday_store::results_folder::{self, Folder, Kind};
+use gameday_store::{Simulator, data_files};
 
 /// The default limits on runs and wall-clock time, used if neither `--runs` nor `--budget` is given. The search ends at
 /// whichever comes first.
@@ -89,7 +87,7 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     if outcome.finding.is_some() && analysis.is_none() && !interrupt::is_requested() {
         console.note("the budget ended before the finding was analysed; run its scenario to see the cause");
     } else if was_stopped && !interrupt::is_requested() {
-        console.note(&format!("the budget ended after {}", output::counted(outcome.runs, "run")));
+        console.note(&format!("the budget ended after {}", counted(outcome.runs, "run")));
     }
     let is_analysed = analysis.is_some();
     let analysis = analysis.unwrap_or_default();
@@ -224,10 +222,12 @@ fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs, console:
     let data = format!("{:#}\n", marked(report.data()));
     if !folder.has_already("search.json", &data) || !earlier_copies::is_marked(&folder) {
         folder.write("search.json", data)?;
-        folder.write(REPORT, page::page(report, args))?;
+        let command = shell_command::command(std::slice::from_ref(&args.file));
+        let scenario = shell_command::scenario_in_report(&args.file, &args.overrides.all());
+        folder.write(REPORT, page(report, &command, &scenario))?;
         folder.finish(
             json!({ "gameday": env!("CARGO_PKG_VERSION"), "search": schedules, (earlier_copies::MARKER): true }),
-            console,
+            &|text| console.warning(text),
         )?;
     }
     Ok(())

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
 use gameday_analysis::report::Report;
-use gameday_syntax::composition::Combination;
+use gameday_suite::snapshot_file::{snapshot_path, write};
 use reports::snapshot;
 use serde::Serialize;
 use serde_json::json;
@@ -20,7 +20,7 @@ use crate::args::{Format, ProgressStyle, SnapshotArgs};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
 use crate::interrupt;
-use crate::stored_results::marked;
+use gameday_store::format::marked;
 
 /// The result of comparing one scenario with its snapshot.
 #[derive(Serialize)]
@@ -98,7 +98,8 @@ fn check_file<'a>(
         },
     };
     if args.update {
-        crate::whole_file::remove_abandoned(&place).with_context(|| format!("cannot update {}", place.display()))?;
+        gameday_store::whole_file::remove_abandoned(&place)
+            .with_context(|| format!("cannot update {}", place.display()))?;
     }
     if args.update && golden.as_deref() != Some(&now) {
         write(&place, &now).with_context(|| format!("cannot write {}", place.display()))?;
@@ -146,20 +147,4 @@ fn compare(
         );
     }
     Ok((comparison.holds(), text.trim_end().to_owned()))
-}
-
-/// The path of a snapshot, in the folder `snapshots` beside the scenario: `shop.snap`, or `shop@staging@zone.snap`.
-pub(super) fn snapshot_path(file: &Path, combination: &Combination, extension: &str) -> PathBuf {
-    let mut name = file.file_stem().unwrap_or_default().to_owned();
-    combination.names().for_each(|part| name.push(format!("@{part}")));
-    name.push(format!(".{extension}"));
-    file.with_file_name("snapshots").join(name)
-}
-
-/// Writes a file atomically.
-pub(super) fn write(place: &Path, text: &str) -> std::io::Result<()> {
-    if let Some(folder) = place.parent() {
-        fs::create_dir_all(folder)?;
-    }
-    crate::whole_file::replace(place, text)
 }

@@ -6,9 +6,9 @@ use serde_json::json;
 use crate::args::{Format, Shard, SweepArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::results_folder::{self, Kind};
 use crate::study::{Ended, Session, StudiedScenario, StudyFolder, conclude_sweep, default_folder, describe};
 use crate::{interrupt, shell_command};
+use gameday_store::results_folder::{self, Kind};
 
 pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
     let path = args.study.out.clone().unwrap_or_else(|| default_folder(&args.file));

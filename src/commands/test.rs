@@ -1,11 +1,6 @@
 //! `gameday test`: runs every scenario under some paths, in each of its environments and experiments. See
 //! docs/guides/ci.md.
 
-mod discover;
-mod execute;
-mod omissions;
-mod prepared;
-mod snapshot;
 mod watch;
 
 use std::collections::BTreeSet;
@@ -14,35 +9,57 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context, ensure};
 use gameday_loader::text::Diagnostics;
+use gameday_syntax::composition::Combination;
 use rayon::ThreadPool;
 use reports::suite::{Outcome, Status, Suite};
 use serde_json::json;
 use sim_core::results::Verdict;
 
-use self::discover::{Subject, Test};
-use self::execute::Judged;
-use self::prepared::Index;
-use self::snapshot::Differences;
 use super::run::ci;
 use crate::args::{Format, TestArgs};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
 use crate::progress::StudyReporter;
-use crate::results_folder::{self, Folder, Kind};
-use crate::stored_results::{Simulator, marked};
-use crate::study::Cells;
 use crate::{interrupt, shell_command, threads};
-use gameday_api::incident_facts::incident_facts;
+use gameday_answers::incident_facts::incident_facts;
+use gameday_store::Cells;
+use gameday_store::format::marked;
+use gameday_store::results_folder::{self, Kind};
+use gameday_suite::discover::{Subject, Test};
+use gameday_suite::execute::Judged;
+use gameday_suite::prepared::Index;
+use gameday_suite::snapshot::Differences;
+use gameday_suite::{Options, discover, execute, snapshot};
 
 pub(crate) fn test(args: &TestArgs, console: &Console) -> anyhow::Result<Exit> {
     ci::invalidate_junit(args.junit.as_deref())?;
-    let session =
-        Session { args, console, stop: interrupt::listen()?, threads: threads::pool(&args.execution.threads)? };
+    let session = Session {
+        args,
+        options: options(args),
+        console,
+        stop: interrupt::listen()?,
+        threads: threads::pool(&args.execution.threads)?,
+    };
     if args.watch { watch::watch(&session) } else { session.run(&mut drop) }
+}
+
+fn options(args: &TestArgs) -> Options {
+    Options {
+        paths: args.paths.clone(),
+        filter: args.filter.clone(),
+        only: Combination { environment: args.env.clone(), experiment: args.experiment.clone() },
+        shard: args.shard,
+        set: args.set.clone(),
+        estimate: args.over.overrides(),
+        update: args.update,
+        tolerance: args.tolerance,
+        cap: args.cap,
+    }
 }
 
 struct Session<'a> {
     args: &'a TestArgs,
+    options: Options,
     console: &'a Console,
     stop: &'a AtomicBool,
     threads: ThreadPool,
@@ -53,7 +70,7 @@ impl Session<'_> {
     fn run(&self, on_input: &mut dyn FnMut(PathBuf)) -> anyhow::Result<Exit> {
         let Session { args, console, .. } = self;
         let index = Index::read(&args.out);
-        let found = self.threads.install(|| discover::discover(args, &index))?;
+        let found = self.threads.install(|| discover::discover(&self.options, &index))?;
         found.inputs.into_iter().for_each(on_input);
         found.bases.iter().for_each(|file| {
             console.note(&format!("{file} is not a test: other files extend it; name it to test it too"))
@@ -87,10 +104,12 @@ impl Session<'_> {
         if !args.set.is_empty() && tests.iter().any(|test| test.needs_snapshot) {
             console.note("the snapshots are not compared, because --set changes the scenarios");
         }
-        let cells = self.begin()?;
+        results_folder::check(&args.out, Kind::Tests)?;
+        ci::check_files(args.junit.as_deref(), args.github_summary.as_deref(), &args.out)?;
+        let cells = Cells::begin(&args.out, Kind::Tests)?;
         index.extend(valid().map(|(_, own)| own), &cells.folder).context("cannot save the index of scenarios")?;
         let reporter = StudyReporter::new(args.execution.progress, console.is_quiet());
-        let judged = self.threads.install(|| execute::judge(&tests, args, &cells, &reporter, self.stop));
+        let judged = self.threads.install(|| execute::judge(&tests, &self.options, &cells, &reporter, self.stop));
         reporter.finish();
         let Some(judged) = judged.context("cannot save a completed run")? else {
             console.note("interrupted: repeat the command to resume");
@@ -115,16 +134,6 @@ impl Session<'_> {
         })
     }
 
-    /// Opens the results folder, which keeps the completed runs.
-    fn begin(&self) -> anyhow::Result<Cells> {
-        let TestArgs { out, junit, github_summary, .. } = self.args;
-        let folder = Folder::begin(out, Kind::Tests)?;
-        ci::check_files(junit.as_deref(), github_summary.as_deref(), out)?;
-        let written = folder.write_now(results_folder::PLAN, format!("{:#}\n", marked(manifest())));
-        written.with_context(|| format!("cannot write to {}", out.display()))?;
-        Ok(Cells { folder, simulator: Simulator::current() })
-    }
-
     fn outcome(&self, test: &Test, judged: Option<&Judged>, updates: bool) -> anyhow::Result<Outcome> {
         let mut outcome = Outcome::new(&test.name, &test.file.to_string_lossy());
         if let Some(Judged { assessment, .. }) = judged {
@@ -147,7 +156,7 @@ impl Session<'_> {
 
         let mut differences = Differences::default();
         if self.args.set.is_empty() {
-            differences = snapshot::differences(test, judged, self.args)?;
+            differences = snapshot::differences(test, judged, &self.options)?;
         }
         outcome.changes = differences.changes;
         if differences.is_earlier && !updates {
@@ -200,7 +209,7 @@ impl Session<'_> {
         if !folder.has_already("tests.json", &data) {
             folder.write("tests.json", data)?;
             folder.write("index.html", reports::html::suite(suite))?;
-            folder.finish(manifest(), console)?;
+            folder.finish(Kind::Tests.manifest(), &|text| console.warning(text))?;
         }
         let junit = args.junit.as_deref().map(|path| (path, suite.junit()));
         ci::write_files(junit, args.github_summary.as_deref().map(|path| (path, suite.markdown())))?;
@@ -210,8 +219,4 @@ impl Session<'_> {
         }
         Ok(())
     }
-}
-
-fn manifest() -> serde_json::Value {
-    json!({ "gameday": env!("CARGO_PKG_VERSION"), "tests": true })
 }

@@ -20,9 +20,10 @@ use crate::args::{Format, VerifyArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::progress::StepReporter;
-use crate::results_folder::{Folder, Kind};
-use crate::stored_results::marked;
-use crate::{shell_command, text_table};
+use crate::shell_command;
+use gameday_store::format::marked;
+use gameday_store::results_folder::{Folder, Kind};
+use reports::text_table;
 
 /// The typical number of runs for one test, used to estimate progress.
 const USUAL_RUNS: f64 = 15.0;
@@ -92,7 +93,7 @@ pub(crate) fn verify(args: &VerifyArgs, console: &Console) -> anyhow::Result<Exi
     let answer = answer((verdict, &headline), &shown[deciding], &results[deciding]);
     folder.write("report.html", reports::html::verification(name, &answer, (&shown, deciding), &command))?;
     folder.write("verify.json", data)?;
-    folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "verify": true }), console)?;
+    folder.finish(Kind::Verification.manifest(), &|text| console.warning(text))?;
     console.report(&place.join("report.html"));
     Ok(args.gate.exit(verdict, Exit::CheckFailed, console))
 }

@@ -1,6 +1,6 @@
 //! The `gameday test` command that confirms the winner of a study on a full sample of replications.
 
-use gameday_api::study::StudyVerdict;
+use gameday_answers::study::StudyVerdict;
 use gameday_studies::study::{Plan, Request};
 use sim_core::study::StudyResults;
 

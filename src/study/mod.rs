@@ -2,7 +2,6 @@
 
 mod confirmation;
 mod dry_run_estimate;
-mod run_store;
 mod study_folder;
 
 use std::path::{Path, PathBuf};
@@ -11,14 +10,13 @@ use std::sync::atomic::AtomicBool;
 pub(crate) use self::confirmation::{StudiedScenario, confirmation};
 use anyhow::Context;
 pub(crate) use dry_run_estimate::describe;
-pub(crate) use gameday_api::study::{Addition, StudyVerdict, rank};
+pub(crate) use gameday_answers::study::{Addition, StudyVerdict, rank};
 use gameday_loader::text::Diagnostics;
 use gameday_studies::driver::{Driver, Store};
 use gameday_studies::study::{
     Contrast, Finished, Plan, Replications, Request, Sample, Share, Study, StudyAssessment, Work,
 };
 use rayon::ThreadPool;
-pub(crate) use run_store::{Cells, cell_files, of_run};
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
 pub(crate) use study_folder::StudyFolder;
@@ -27,8 +25,8 @@ use crate::args::{Format, StudyArgs, SweepGate};
 use crate::console::Console;
 use crate::exit::{Exit, Judgement};
 use crate::progress::StudyReporter;
-use crate::stored_results::{marked, merged};
 use crate::{interrupt, shell_command};
+use gameday_store::format::{marked, merged};
 
 /// The options and resources of a running study.
 pub(crate) struct Session<'a> {

@@ -7,19 +7,20 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use gameday_api::study::Addition;
+use gameday_answers::study::Addition;
 use gameday_studies::study::Plan;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde_json::json;
 use sim_core::digest::Digest;
 use sim_core::study::StudyResults;
 
-use super::run_store::{Cells, remove_stale_claims};
 use crate::console::Console;
 use crate::interrupt::is_requested;
-use crate::results_folder::{self, Folder, Kind, PLAN};
-use crate::stored_results::sweep::{STUDY, StoredPlan};
-use crate::stored_results::{Simulator, marked, merged};
+use gameday_store::Simulator;
+use gameday_store::cells::{Cells, remove_stale_claims};
+use gameday_store::format::{marked, merged};
+use gameday_store::results_folder::{self, Folder, Kind, PLAN};
+use gameday_store::stored_sweep::{STUDY, StoredPlan};
 
 /// A study's results folder, opened for writing.
 #[derive(Debug)]
@@ -118,7 +119,7 @@ impl StudyFolder {
             "runs": results.points.iter().map(|point| u64::from(point.replications)).sum::<u64>(),
             "digest": format!("{digest:016x}"),
         });
-        self.cells.folder.finish(manifest, console)?;
+        self.cells.folder.finish(manifest, &|text| console.warning(text))?;
         // Remove the stale lock files of runs that other processes released while the results folder was being
         // replaced.
         remove_stale_claims(&path)?;

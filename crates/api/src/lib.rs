@@ -3,12 +3,8 @@
 //! This crate is internal to gameday. Programs use it through `gameday`.
 
 pub mod contract;
-pub mod incident_facts;
 mod run;
-pub mod shell_words;
 mod strategy_registry;
-pub mod study;
-pub mod summary;
 mod sweep;
 
 use std::fmt;

@@ -57,7 +57,7 @@ impl Run {
 
     /// The HTML report that `gameday run` writes for the scenario in `file`.
     pub fn page(&self, file: &str) -> String {
-        let file = crate::shell_words::quoted(file);
+        let file = reports::shell_words::quoted(file);
         let texts = (self.loaded.text.as_str(), &*self.loaded.scenario.written());
         let charts = reports::RunCharts::of(&self.explanation);
         reports::html::run(&self.explanation, &charts, texts, (&format!("gameday run {file}"), &file))

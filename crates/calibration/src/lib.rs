@@ -44,6 +44,7 @@ mod results;
 mod scenario_writer;
 mod span_grouping;
 mod structure;
+pub mod text;
 mod undetermined_values;
 mod unknown_ranges;
 mod validate;

@@ -35,6 +35,7 @@ mod overload_recovery;
 mod results;
 mod sizing;
 mod system_under_test;
+pub mod text;
 
 pub use capacity_settings::{Question, Survive, Target};
 pub use results::{

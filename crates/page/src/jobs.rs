@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::assessment::Schedule;
 use gameday_analysis::{Template, built_in};
+use gameday_answers::study::StudyVerdict;
 use gameday_api::Run;
-use gameday_api::study::StudyVerdict;
 use gameday_loader::text::Diagnostics;
 use gameday_studies::driver::{Claim, Driver, MemoryStore, Record, Store};
 use gameday_studies::study::{CellName, Contrast, Finished, Request, Share, StudyAssessment, Work, analyse};

@@ -46,6 +46,7 @@ mod searched_scenario;
 mod state_coverage;
 mod surviving_replicas;
 mod tested_scope;
+pub mod text;
 
 pub use counterexample::{CounterexampleTrace, trace_counterexample};
 pub use explore::{Limits, Strategy, explore};

@@ -15,8 +15,8 @@ use crate::args::{AdviseArgs, Format};
 use crate::console::Console;
 use crate::exit::{Exit, FailOn};
 use crate::progress::StudyReporter;
-use crate::stored_results::marked;
 use crate::{extension_file, interrupt, shell_command};
+use gameday_store::format::marked;
 
 pub(super) fn advise(
     args: &AdviseArgs,

@@ -3,13 +3,13 @@
 use gameday_capacity::{Capacity, Question};
 use gameday_loader::schema::{Expect, Scenario};
 use reports::capacity::{Curve, LoadPoint};
-use serde_json::json;
 
-use super::text::CapacitySummary;
 use crate::args::CapacityArgs;
 use crate::console::Console;
 use crate::shell_command;
-use crate::study::Cells;
+use gameday_capacity::text::CapacitySummary;
+use gameday_store::Cells;
+use gameday_store::results_folder::Kind;
 
 const DATA: &str = "capacity.json";
 
@@ -38,10 +38,7 @@ pub(super) fn write(
         reports::html::capacity_with(&capacity.scenario, &answer, &summary.sentences(), &curve, &command),
     )?;
     folder.write(DATA, data)?;
-    folder.finish(
-        json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true, "interrupted": capacity.stopped_early }),
-        console,
-    )?;
+    folder.finish(Kind::Capacity.manifest_with(capacity.stopped_early), &|text| console.warning(text))?;
     Ok(())
 }
 

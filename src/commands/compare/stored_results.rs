@@ -16,14 +16,14 @@ use sim_core::metric::{LATENCY_ALL_P99, LATENCY_P99};
 use sim_core::metric_value::Metric;
 use sim_core::rng::hash_name;
 
-use super::resilience_score_check;
 use crate::args::CompareArgs;
 use crate::console::Console;
 use crate::interrupt;
 use crate::progress::StudyReporter;
-use crate::results_folder::{self, Kind};
-use crate::stored_results::run::RecordedRun;
 use crate::study::{Ended, Session, StudyFolder};
+use gameday_answers::compare::resilience_score_check;
+use gameday_store::results_folder::{self, Kind};
+use gameday_store::stored_run::RecordedRun;
 
 /// The default number of replications per variant, used unless an option or a recorded results folder sets it.
 const REPLICATIONS: u32 = 10;

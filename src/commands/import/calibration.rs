@@ -7,7 +7,7 @@ use gameday_calibration::{Options, Recordings, Verdict};
 use gameday_loader::text::Source;
 use import::summary::Summary;
 
-use super::{calibration_report, output};
+use super::output;
 use crate::args::{DurationUnit, Format, ImportArgs};
 use crate::console::Console;
 use crate::exit::Exit;
@@ -48,12 +48,12 @@ pub(super) fn calibrate(
             .filter(|_| !console.is_quiet())
             .map(|summary| summary.text_before_calibration(console.is_verbose()));
         let report = configuration.unwrap_or_default()
-            + &calibration_report::text(recordings, &calibration, console.is_verbose());
+            + &gameday_calibration::text::text(recordings, &calibration, console.is_verbose());
         output::report(&(report + super::ending(args)), args, console)?;
         text.map_or(Ok(()), |text| output::scenario(text, args, console))?;
     } else {
         let mut json = summary.map_or_else(|| Ok(serde_json::json!({})), serde_json::to_value)?;
-        json["calibration"] = calibration_report::json(recordings, &calibration);
+        json["calibration"] = gameday_calibration::text::json(recordings, &calibration);
         output::json(json, text, args, console)?;
     }
     if is_refused {
@@ -68,7 +68,7 @@ pub(super) fn calibrate(
     if calibration.verdict != Verdict::Matches
         && (args.format != Format::Human || args.out.is_none() && console.is_quiet())
     {
-        console.warning(&calibration_report::verdict(&calibration));
+        console.warning(&gameday_calibration::text::verdict(&calibration));
     }
     output::suggest_run(args, console);
     Ok(Exit::Pass)

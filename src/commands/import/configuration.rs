@@ -10,12 +10,9 @@ use import::layout::targets::Target;
 use import::layout::{Imported, Input, Request};
 
 use crate::args::ImportArgs;
-use crate::project::Project;
 use crate::shell_command::quoted_path;
-use crate::targets::{Listing, ensure_known};
-
-/// The environment variable with which `gameday mcp` confines an import to its working folder.
-pub(crate) const BOUNDARY_VARIABLE: &str = "GAMEDAY_MCP_FOLDER";
+use gameday_repository::project::Project;
+use gameday_repository::targets::{Listing, ensure_known};
 
 /// Imports `inputs`, and returns the imported system and its draft scenario.
 pub(super) fn convert(inputs: Vec<Input>, args: &ImportArgs) -> anyhow::Result<(Imported, Draft)> {

@@ -9,6 +9,7 @@ use anyhow::Context;
 use gameday_calibration::Recordings;
 use gameday_files::paths::canonical;
 use gameday_files::text::decode;
+use gameday_repository::versions::SNIFFED_BYTES;
 use import::File;
 use import::layout::{Input, is_configuration, read_to_end};
 use telemetry::load_tests::{LoadTest, run_name};
@@ -16,8 +17,6 @@ use telemetry::load_tests::{LoadTest, run_name};
 use crate::console::Console;
 use crate::progress::StepReporter;
 
-/// The number of bytes at the start of a file from which its type is detected.
-pub(crate) const SNIFFED_BYTES: u64 = 1 << 16;
 const MEGABYTE: u64 = 1_000_000;
 /// The maximum number of files and folders to visit, breadth first, when searching a folder for telemetry.
 const SEARCHED_ENTRIES: usize = 2_000;

@@ -4,7 +4,6 @@
 
 mod assumptions;
 mod calibration;
-mod calibration_report;
 mod configuration;
 mod higher_load;
 mod host;
@@ -22,8 +21,6 @@ use gameday_loader::text::{Diagnostics, SIZE_MAX, Source};
 use import::layout::Input;
 use import::summary::Summary;
 
-pub(crate) use self::configuration::BOUNDARY_VARIABLE;
-pub(crate) use self::inputs::SNIFFED_BYTES;
 use crate::args::{Format, ImportArgs, RenderOptions};
 use crate::console::Console;
 use crate::exit::Exit;

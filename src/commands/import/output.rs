@@ -55,7 +55,7 @@ pub(super) fn json(
 /// Atomically creates the file at `path` with the contents `text`.
 fn create(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    crate::whole_file::create(path, text)
+    gameday_store::whole_file::create(path, text)
 }
 
 /// Prints the report `text` to standard output. Without `--out`, the scenario uses standard output, so the report goes

@@ -63,7 +63,7 @@ pub(super) fn write(args: &RunArgs, run: &Run, explanation: &Results) -> anyhow:
 /// Overwrites the JUnit report, and appends to the Markdown summary. Each argument is a file's path and its text.
 pub(crate) fn write_files(junit: Option<(&Path, String)>, summary: Option<(&Path, String)>) -> anyhow::Result<()> {
     if let Some((path, xml)) = junit {
-        crate::whole_file::replace(path, &xml).with_context(|| format!("cannot write {}", path.display()))?;
+        gameday_store::whole_file::replace(path, &xml).with_context(|| format!("cannot write {}", path.display()))?;
     }
     if let Some((path, text)) = summary {
         let file = File::options().create(true).append(true).open(path);

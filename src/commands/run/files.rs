@@ -15,9 +15,9 @@ use sim_core::results::Results;
 use crate::args::{Export, RunArgs};
 use crate::console::Console;
 use crate::export::{self, Files};
-use crate::results_folder::Folder;
-use crate::stored_results::data_files::{self, DataFile};
-use crate::{interrupt, shell_command, stored_results};
+use crate::{interrupt, shell_command};
+use gameday_store::data_files::{self, DataFile};
+use gameday_store::results_folder::Folder;
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";
@@ -83,7 +83,7 @@ pub(super) fn write(
         "scenario.ron" | REPORT => Ok(None),
         name => folder.write_new(name, content),
     })?;
-    folder.write("scenario.ron", stored_results::marked_scenario(&scenario))?;
+    folder.write("scenario.ron", gameday_store::format::marked_scenario(&scenario))?;
     let manifest = json!({
         "gameday": env!("CARGO_PKG_VERSION"),
         "scenario": results.scenario,
@@ -95,7 +95,14 @@ pub(super) fn write(
     });
     let place = folder.place().to_owned();
     let report = has_report.then(|| place.join(REPORT));
-    Ok(Written { files: folder.finish(manifest, console)?, place, report, skipped, export_gaps, skipped_images })
+    Ok(Written {
+        files: folder.finish(manifest, &|text| console.warning(text))?,
+        place,
+        report,
+        skipped,
+        export_gaps,
+        skipped_images,
+    })
 }
 
 /// Builds the machine-readable result files, apart from the stored replications.

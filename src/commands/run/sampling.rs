@@ -14,8 +14,8 @@ use sim_core::sample::Sample;
 use crate::args::{Repetitions, RunArgs};
 use crate::console::Console;
 use crate::progress::Reporter;
-use crate::results_folder::Folder;
-use crate::{replication, study, threads};
+use crate::{replication, threads};
+use gameday_store::results_folder::Folder;
 
 /// Returns the scenario that has only the replication which `--replication` selects, if any.
 pub(super) fn select(loaded: Loaded, args: &RunArgs) -> Result<Loaded, Diagnostics> {
@@ -45,7 +45,7 @@ pub(super) fn simulate(
     let point = Fingerprint::of(loaded);
     let store = Mutex::new((folder, Ok(())));
     let keep = |replication, record: RunRecord| {
-        let (name, text) = study::of_run(CellName { point, replication }, &record);
+        let (name, text) = gameday_store::cells::of_run(CellName { point, replication }, &record);
         let (folder, written) = &mut *store.lock().expect("writing does not panic");
         if written.is_ok() {
             *written = folder.write(&name, text);

@@ -14,7 +14,7 @@ use gameday_loader::schema::Scenario;
 use gameday_loader::text::Source;
 
 use crate::console::Console;
-use crate::results_folder::{self, Folder};
+use gameday_store::results_folder::{self, Folder};
 
 /// The field of the manifest that says that the copies hold only what was read.
 pub(super) const MARKER: &str = "minimal_copies";

@@ -8,7 +8,9 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
-use super::{Session, discover};
+use gameday_suite::discover;
+
+use super::Session;
 use crate::exit::Exit;
 
 const POLL: Duration = Duration::from_millis(300);
