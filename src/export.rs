@@ -6,8 +6,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use gameday_analysis::run::{Run, observe};
+use gameday_analysis::run::Run;
 use gameday_analysis::scraped_series;
+use gameday_analysis::simulation::observe;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;
 use gameday_engine::spans::Spans;

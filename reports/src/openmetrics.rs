@@ -253,8 +253,8 @@ mod tests {
     use sim_core::logs::ReleaseEvent;
 
     use super::*;
-    use crate::exposition::check::check;
     use crate::run_fixtures;
+    use gameday_test_support::exposition::check;
 
     fn counters() -> Vec<Counters> {
         let counters_for = |kind: &str, subject: &str| Counters {

@@ -154,17 +154,19 @@ fn indented(text: &str, indent: usize, width: usize) -> Vec<String> {
 
 /// `text` in lines of at most `width` columns, broken at spaces. A longer word is truncated.
 pub fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in format::printable(text).split_whitespace() {
-        match lines.last_mut().filter(|line| display_width(line) + 1 + display_width(word) <= width) {
-            Some(line) => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            None => lines.push(cut(word, width)),
-        }
+    let words = Vec::from_iter(format::printable(text).split_whitespace().map(|word| cut(word, width)));
+    if words.is_empty() {
+        Vec::new()
+    } else {
+        filled(&words.join(" "), width, ["", ""]).lines().map(str::to_owned).collect()
     }
-    lines
+}
+
+/// `text` broken at spaces into lines of at most `width` columns, with one prefix for the first line and one for the
+/// others. A longer word stays whole.
+pub fn filled(text: &str, width: usize, [first, others]: [&str; 2]) -> String {
+    let options = textwrap::Options::new(width).initial_indent(first).subsequent_indent(others);
+    textwrap::fill(text, options.break_words(false).word_splitter(textwrap::WordSplitter::NoHyphenation))
 }
 
 #[cfg(test)]

@@ -203,19 +203,8 @@ fn columns(rows: &[(String, &str)], width: usize) -> String {
     text
 }
 
-/// Wraps `text` to `width` columns and indents every line.
+/// Wraps `text` to fewer than `width` columns and indents every line.
 fn wrapped(text: &str, width: usize, indent: usize) -> String {
-    let mut lines = String::new();
-    let mut column = 0;
-    for word in text.split(' ') {
-        let length = word.chars().count() + 1;
-        if column == 0 || column + length > width {
-            lines.push_str(&format!("{}{:indent$}{word}", if column == 0 { "" } else { "\n" }, ""));
-            column = indent + length;
-        } else {
-            lines.push_str(&format!(" {word}"));
-            column += length;
-        }
-    }
-    lines + "\n"
+    let indent = " ".repeat(indent);
+    reports::terminal::filled(text, width.saturating_sub(1), [&indent, &indent]) + "\n"
 }

@@ -1,6 +1,5 @@
 //! `gameday snapshot`: compares the metrics of scenarios with stored snapshots (golden files). See docs/reference/ci.md.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -72,7 +71,7 @@ fn check_file<'a>(
         }
     };
     let place = snapshot_path(Path::new(file), &args.selection.combination(), "snap");
-    let golden = match fs::read_to_string(&place) {
+    let golden = match gameday_files::text::read(&place) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         read => Some(read.with_context(|| format!("cannot read {}", place.display()))?),
     };

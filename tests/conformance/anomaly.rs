@@ -4,11 +4,15 @@
 //! Each detector must score above the weakest published detector, using the same threshold for all series. The series
 //! are third-party data, read from the case inputs. Without them, the detectors are not tested.
 
+mod benchmark_score;
+
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use monitoring::anomaly::{ChangePoint, Detector, Ewma, HoltWinters, MedianMad, Score, Watch, ZScore};
+use monitoring::anomaly::{ChangePoint, Detector, Ewma, HoltWinters, MedianMad, Watch, ZScore};
+
+use self::benchmark_score::Score;
 use serde::Deserialize;
 use serde_json::Value;
 use sim_core::{SimDuration, Time};

@@ -1,7 +1,8 @@
 //! Checks the writer and the parser of the Prometheus text format against Prometheus' own tests: what the writer
 //! prints, and which input the parser rejects.
 
-use reports::exposition::{self, check};
+use gameday_test_support::exposition as check;
+use reports::exposition;
 use serde_json::Value;
 
 use crate::case_result::Case;

@@ -182,7 +182,8 @@ impl Row {
         }
         let run = |seed| {
             let scenario = Scenario { seed, ..scenario.clone() };
-            let seen = gameday_analysis::run::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
+            let seen =
+                gameday_analysis::simulation::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
             seen.expect("the run is not stopped").metrics(self.requests)
         };
         (1..=RUNS).map(run).collect()

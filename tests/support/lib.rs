@@ -1,6 +1,7 @@
 //! Helpers that the tests of several crates share.
 
 pub mod browser;
+pub mod exposition;
 pub mod fixtures;
 pub mod generated;
 pub mod incident_scenarios;

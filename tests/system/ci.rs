@@ -288,7 +288,7 @@ fn the_openmetrics_export_matches_the_summary() {
     let arguments = ["run", "shop.ron", "--set", "expect=[]", "--export", "openmetrics"];
     assert_eq!(scratch.code(&arguments), 0);
     let at_end = scratch.read("results/shop/metrics.prom");
-    assert_eq!(reports::exposition::check::check(&at_end), Ok(()));
+    assert_eq!(crate::support::exposition::check(&at_end), Ok(()));
     let summary: serde_json::Value = serde_json::from_str(&scratch.read("results/shop/summary.json")).unwrap();
     let sample = |start: &str| {
         let line = at_end.lines().find(|line| line.starts_with(start)).unwrap_or_else(|| panic!("{start} in {at_end}"));

@@ -91,7 +91,7 @@ fn a_name_with_a_quote_a_backslash_and_a_newline_survives_every_export() {
         let text = scratch.read(file);
         assert!(text.contains(&format!("{{service={quoted},")) && !text.contains("\nbye"), "{file}");
     }
-    assert_eq!(reports::exposition::check::check(&scratch.read("x/metrics.prom")), Ok(()));
+    assert_eq!(crate::support::exposition::check(&scratch.read("x/metrics.prom")), Ok(()));
     for (file, column) in [("x/summary.csv", 1), ("x/series/calls.csv", 1)] {
         let rows: Result<Vec<_>, _> = csv::Reader::from_path(scratch.0.join(file)).unwrap().into_records().collect();
         assert!(rows.unwrap().iter().any(|row| &row[column] == NAME), "{file}");

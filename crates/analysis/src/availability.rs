@@ -25,7 +25,7 @@ use crate::assessment::Evidence;
 use crate::behaviour::{Behaviour, Detail};
 use crate::cell::Cell;
 use crate::record::RunRecord;
-use crate::{Progress, metrics, run};
+use crate::{Progress, metrics};
 
 /// The effort of `gameday availability`, of a test, and of one replication of a study.
 pub const FULL_EFFORT: Effort = Effort {
@@ -100,8 +100,8 @@ impl<'a> Estimation<'a> {
 
     /// The most frequent first cause of the requests that a `measure` counts in a run of `replay`, and where it is.
     pub fn first_cause(self, replay: &Replay, measure: usize, stop: &AtomicBool) -> Option<(String, String)> {
-        let finished = run::replicate(&replay.scenario, self.inputs, 0, None, &(), stop)?;
-        let rows = metrics::first_causes(&Layout::of(&replay.scenario), &finished.replication.measure);
+        let finished = crate::simulation::replicate(&replay.scenario, self.inputs, 0, None, &(), stop)?;
+        let rows = crate::diagnosis::first_causes(&Layout::of(&replay.scenario), &finished.replication.measure);
 
         let counted = |row: &FirstCause| {
             let is_of_row = |id: WorkloadId| self.scenario.workloads.keys()[usize::from(id.0)] == row.workload;
@@ -125,7 +125,7 @@ impl<'a> Estimation<'a> {
     pub fn evidence(self, estimate: &Estimate<'_>, stop: &AtomicBool) -> Option<Evidence> {
         let mut evidence = self.partial_evidence(estimate);
         for drill in estimate.drills(stop).iter().filter(|_| self.replication == 0) {
-            let finished = run::replicate(&drill.scenario, self.inputs, 0, None, &(), stop)?;
+            let finished = crate::simulation::replicate(&drill.scenario, self.inputs, 0, None, &(), stop)?;
             let (_, of_drill) = crate::record::measure(&Layout::of(&drill.scenario), self.inputs, &finished);
             evidence.add_gaps_of(self.scenario, &of_drill);
         }
@@ -135,7 +135,7 @@ impl<'a> Estimation<'a> {
             start.duration = start.duration.min(estimate.settling_time());
             start.warm_up = SimDuration::ZERO;
             start.sample_every = None;
-            let finished = run::replicate(&start, self.inputs, self.replication, None, &(), stop)?;
+            let finished = crate::simulation::replicate(&start, self.inputs, self.replication, None, &(), stop)?;
             let (values, of_start) = crate::record::measure(&Layout::of(&start), self.inputs, &finished);
             evidence.add_losses_of_start(&of_start, &self.targets.lost_by_check(&values));
         }
@@ -186,7 +186,7 @@ pub(crate) fn record(
         calm.sample_every = None;
     }
     let layout = Layout::of(&calm);
-    let finished = run::replicate(&calm, inputs, replication, None, progress, stop)?;
+    let finished = crate::simulation::replicate(&calm, inputs, replication, None, progress, stop)?;
     let mut values = metrics::metrics(&layout, &finished.replication);
     values.retain(|value| !["fault", "action", "release"].contains(&value.metric.kind.as_str()));
     targets.replace_metrics(&layout, &estimate, &mut values);

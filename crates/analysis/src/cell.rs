@@ -16,7 +16,7 @@ use sim_core::rng::mix;
 
 use crate::derived_metrics;
 use crate::metrics::timeline::{self, Step};
-use crate::run::Finished;
+use crate::simulation::Finished;
 
 /// The results of one replication of one of the configurations that a study compares.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,6 +78,8 @@ const REPLICA_METRICS: [&str; 2] = [metric::REPLICAS_MEAN, metric::REPLICA_HOURS
 const END: &str = "end";
 /// The tag that starts each line of the stored timeline. There is one such line per interval.
 const STEP: &str = "step";
+/// The tag of the line that holds the evidence as JSON. It is the first line of a record.
+pub(crate) const EVIDENCE: &str = "evidence\t";
 
 impl Cell {
     /// Collects the results of a finished replication for storage.
@@ -172,7 +174,7 @@ impl Cell {
 
     /// Parses the output of `lines`, and skips the evidence that a [record](crate::record) puts before it.
     pub(crate) fn from_lines(whole: &str) -> Option<Cell> {
-        let whole = if whole.starts_with(crate::record::EVIDENCE) { whole.split_once('\n')?.1 } else { whole };
+        let whole = if whole.starts_with(EVIDENCE) { whole.split_once('\n')?.1 } else { whole };
         let (body, end) = whole.split_at(whole.rfind('\n').map_or(0, |newline| newline + 1));
         let [END, digest, events, requests] = fields(end)? else { return None };
         let metric = |line: &str| {

@@ -3,13 +3,18 @@
 //! For example, with `sample_every: "1min"`, an election and the queue that it causes fall into one interval. The
 //! replication is then repeated with the default interval, and its incidents are explained from that.
 
+pub(crate) mod root_cause;
+pub mod triggers;
+
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;
 use sim_core::results::DegradedPeriod;
 use sim_core::trigger::Attribution;
 use sim_core::{SimDuration, Time};
 
-use crate::metrics::{self, Replication};
+pub use self::root_cause::explain;
+pub(crate) use self::root_cause::first_causes;
+use crate::metrics::Replication;
 
 /// A sampling interval is too coarse if it is at least this many times the default, and longer than `FINE`.
 const COARSE: u64 = 3;
@@ -26,8 +31,8 @@ pub(crate) fn diagnose(
     incidents: Vec<DegradedPeriod>,
     replay: Replay<'_>,
 ) -> (Vec<Attribution>, Vec<DegradedPeriod>) {
-    let mut incidents = metrics::explain(layout, replication, incidents);
-    let mut triggers = metrics::triggers::attributions(layout, (index, replication), &incidents);
+    let mut incidents = explain(layout, replication, incidents);
+    let mut triggers = triggers::attributions(layout, (index, replication), &incidents);
 
     let step = layout.scenario.step();
     let warm_up = replication.warm.0.since(Time::ZERO);
@@ -41,8 +46,8 @@ pub(crate) fn diagnose(
     }
 
     let layout = Layout::of(&finer);
-    let details = metrics::explain(&layout, &repeated, metrics::detect_incidents(&layout, &repeated).to_vec());
-    let detailed_triggers = metrics::triggers::attributions(&layout, (index, &repeated), &details);
+    let details = explain(&layout, &repeated, crate::incidents::detect_incidents(&layout, &repeated).to_vec());
+    let detailed_triggers = triggers::attributions(&layout, (index, &repeated), &details);
     for (incident, trigger) in incidents.iter_mut().zip(&mut triggers) {
         let parts = parts_with_one_cause(incident, &details);
         let start = |part: &usize| details[*part].from_s.unwrap_or(0.0);
@@ -63,7 +68,7 @@ fn attempts_per_replica(replication: &Replication) -> impl Iterator<Item = u64> 
 fn parts_with_one_cause(incident: &DegradedPeriod, details: &[DegradedPeriod]) -> Vec<usize> {
     let is_within = |detail: &DegradedPeriod| {
         (&detail.kind, &detail.subject) == (&incident.kind, &incident.subject)
-            && metrics::incidents::requests::overlap(detail, incident)
+            && crate::incidents::requests::overlap(detail, incident)
     };
     let harm =
         |parts: &[usize]| parts.iter().map(|part| details[*part].failed + details[*part].late).sum::<u64>() as f64;

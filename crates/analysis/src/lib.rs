@@ -12,7 +12,8 @@ pub mod built_in;
 mod calm;
 pub mod cell;
 pub mod derived_metrics;
-mod diagnosis;
+pub mod diagnosis;
+pub mod incidents;
 pub mod metrics;
 mod progress;
 mod prometheus_series;
@@ -22,6 +23,7 @@ pub mod run;
 pub mod safeguards;
 mod scenario_loading;
 mod scenario_template;
+pub mod simulation;
 
 pub use progress::Progress;
 pub use prometheus_series::scraped_series;

@@ -13,6 +13,6 @@ use sim_core::Seed;
 /// They include the basic series of requests, CPU use, restarts and replicas, even if the scenario has no rules.
 /// Returns `None` if `stop` is set before the end.
 pub fn scraped_series(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Option<Vec<ScrapedSeries>> {
-    let monitor = crate::run::monitor(&Layout::of(scenario), inputs, Seed::new(scenario.seed).replication(0));
+    let monitor = crate::simulation::monitor(&Layout::of(scenario), inputs, Seed::new(scenario.seed).replication(0));
     record_series(scenario, inputs, monitor, stop)
 }

@@ -3,6 +3,8 @@
 //! Sweeps, comparisons, advice, capacity plans, reviews and searches all run [`simulate`], store its record, and
 //! [assess](crate::assessment::assess) records after loading them.
 
+mod range_runs;
+
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -14,17 +16,15 @@ use sim_core::Time;
 use sim_core::metric_value::MetricValue;
 use sim_core::sim::Observer;
 
+pub(crate) use self::range_runs::RangeRuns;
 use crate::assessment::{Evidence, demands_hash};
 use crate::behaviour::{Behaviour, Detail};
-use crate::cell::{Cell, strip_checksum, with_checksum};
-use crate::run::{self, Finished};
+use crate::cell::{Cell, EVIDENCE, strip_checksum, with_checksum};
+use crate::simulation::{self, Finished};
 use crate::{Progress, availability, calm, metrics};
 
 /// A study with more configurations records no strategies, to keep its folder small.
 const DETAILED_MAX: usize = 100;
-/// The tag of the line that holds the evidence as JSON. It is the first line of a record.
-pub(crate) const EVIDENCE: &str = "evidence\t";
-
 /// The metrics and the evidence of one replication.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RunRecord {
@@ -44,7 +44,7 @@ pub fn simulate(
     progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Option<RunRecord> {
-    let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, observer, progress, stop)?;
+    let finished = simulation::replicate(&loaded.scenario, &loaded.inputs, replication, observer, progress, stop)?;
     complete(loaded, &finished, replication, None, stop)
 }
 
@@ -59,7 +59,7 @@ pub fn simulate_until_calm(
     progress: &dyn Progress,
     stop: &AtomicBool,
 ) -> Option<RunRecord> {
-    let finished = run::replicate_until_calm(&loaded.scenario, &loaded.inputs, fault_at, progress, stop)?;
+    let finished = simulation::replicate_until_calm(&loaded.scenario, &loaded.inputs, fault_at, progress, stop)?;
     let mut record = complete(loaded, &finished, 0, None, stop)?;
     calm::add_remaining_requests(&mut record.cell, &loaded.scenario, finished.replication.end);
     Some(record)
@@ -96,7 +96,7 @@ pub fn simulate_in_study(
         _ => Detail::Metrics,
     };
 
-    let finished = run::replicate(&loaded.scenario, &loaded.inputs, replication, None, progress, stop)?;
+    let finished = simulation::replicate(&loaded.scenario, &loaded.inputs, replication, None, progress, stop)?;
     complete(loaded, &finished, replication, Some(detail), stop)
 }
 
@@ -116,7 +116,7 @@ fn complete(
         estimate.behaviour = detail.map(|detail| Behaviour::new(&layout, &finished.replication, &values, detail));
     }
 
-    let ranges = run::RangeRuns { scenario, inputs, index: replication, prepare: &|_| {}, stop };
+    let ranges = RangeRuns { scenario, inputs, index: replication, prepare: &|_| {}, stop };
     let evidence = ranges.add_to(estimate, &|_, _| {}, false, None)?;
     Some(RunRecord { cell: Cell::new(values, finished, replication), evidence: Some(evidence) })
 }

@@ -3,23 +3,14 @@
 use std::sync::atomic::AtomicBool;
 
 use gameday_loader::{Loaded, schema};
-use sim_core::condition::{Condition, ConditionKind};
 use sim_core::qualifications::{Calibration, CalibrationVerdict, Caveat, Guess};
-use sim_core::results::{Results, Verdict};
+use sim_core::results::Results;
 
 use crate::Progress;
 use crate::assessment::{Assessment, Schedule};
 use crate::record::RunRecord;
-use crate::run::{self, Replications, Run, Task};
-
-/// The outcome of all replications of a scenario.
-#[derive(Clone, Debug)]
-pub struct Report {
-    /// The measurements, with the checks, conditions and qualifications in the form of [`Results`].
-    pub run: Run,
-    /// The assessment of the replications that completed.
-    pub assessment: Assessment,
-}
+pub use crate::run::Report;
+use crate::run::{self, INTERRUPTED, Replications, Run, Task};
 
 /// Runs all replications of a scenario on rayon's current threads. Setting `stop` ends the run early.
 pub fn report(loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Report {
@@ -104,22 +95,4 @@ fn qualify(results: &mut Results, Loaded { scenario, inputs, guesses, .. }: &Loa
         },
         summary: calibration.summary.clone(),
     });
-}
-
-/// The message and the help for a run that did not reach its end.
-pub(crate) const INTERRUPTED: (&str, &str) =
-    ("the checks cover only the completed part of the run", "run it to its end for a verdict");
-
-/// Puts the checks and conditions of `assessment` into `results`.
-pub(crate) fn add_assessment(results: &mut Results, assessment: &Assessment, is_interrupted: bool) {
-    let mut conditions = assessment.conditions().to_vec();
-    if is_interrupted {
-        let (message, help) = INTERRUPTED;
-        conditions.retain(|condition| condition.kind != ConditionKind::Incomplete);
-        let condition =
-            Condition::new(ConditionKind::Incomplete, "", Verdict::Inconclusive, message.to_owned(), help.to_owned());
-        conditions.insert(conditions.partition_point(|other| other.verdict == Verdict::Fail), condition);
-    }
-    results.checks = assessment.check_results();
-    results.conditions = conditions;
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gameday_analysis::metrics::{Replication, detect_incidents};
+use gameday_analysis::incidents::detect_incidents;
+use gameday_analysis::metrics::Replication;
 use gameday_loader::layout::Layout;
 use sim_core::harm::Harm;
 use sim_core::metric_value::MetricValue;
@@ -160,18 +161,9 @@ fn section(heading: &str, items: &[String], out: &mut String) {
 }
 
 /// Adds `text` as lines with these prefixes. A line break in a name cannot end the comment.
-fn wrap(text: &str, [first, others]: [&str; 2], out: &mut String) {
-    let mut line = first.to_owned();
+fn wrap(text: &str, prefixes: [&str; 2], out: &mut String) {
     let words =
         text.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
-    for (index, word) in words.enumerate() {
-        if index > 0 && line.len() + word.len() >= WIDTH {
-            out.push_str(&format!("{line}\n"));
-            others.clone_into(&mut line);
-        } else if index > 0 {
-            line.push(' ');
-        }
-        line.push_str(word);
-    }
-    out.push_str(&format!("{line}\n"));
+    out.push_str(&reports::terminal::filled(&Vec::from_iter(words).join(" "), WIDTH, prefixes));
+    out.push('\n');
 }

@@ -16,7 +16,7 @@ mod workflow;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::run::replay_with_sides;
+use gameday_analysis::simulation::replay_with_sides;
 use gameday_engine::measure::chaos::{ChaosMeter, InjectionRecord};
 use gameday_loader::inputs::Inputs;
 use gameday_loader::layout::Layout;

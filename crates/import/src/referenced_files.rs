@@ -2,7 +2,7 @@
 
 use std::io;
 
-use gameday_files::paths::Syntax;
+use gameday_files::paths::resolve;
 
 use crate::File;
 
@@ -81,5 +81,5 @@ pub(crate) fn folder(path: &str) -> &str {
 
 /// Resolves `path` in `folder`, and removes `.` and `..` as far as possible.
 pub(crate) fn join(folder: &str, path: &str) -> String {
-    Syntax::HOST.resolve(folder, path)
+    resolve(folder, path)
 }

@@ -1,6 +1,5 @@
 //! Converts between paths and `file` URIs, as RFC 8089 defines them.
 
-use gameday_files::paths::Syntax;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// The characters that are escaped in the path of a URI.
@@ -28,7 +27,7 @@ pub(crate) fn to_path(uri: &str, is_windows: bool) -> String {
 
 /// The URI of an absolute path.
 pub(crate) fn of_path(path: &str, is_windows: bool) -> String {
-    let path = if is_windows { Syntax::Windows } else { Syntax::Posix }.shown(path);
+    let path = if is_windows { path.replace('\\', "/") } else { path.to_owned() };
     match path.strip_prefix("//") {
         Some(share) => format!("file://{}", utf8_percent_encode(share, ESCAPED)),
         None => format!("file:///{}", utf8_percent_encode(path.trim_start_matches('/'), ESCAPED)),

@@ -2,7 +2,7 @@
 //!
 //! The analysis copies all measurements so far, so the page requests it less often than a [view](Session::view).
 
-use gameday_analysis::metrics::{self, Replication};
+use gameday_analysis::metrics::Replication;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;
 use gameday_loader::text::key;
@@ -40,8 +40,11 @@ impl Session {
             work: 0,
             incidents: Default::default(),
         };
-        let incidents =
-            metrics::explain(&layout, &replication, metrics::detect_incidents(&layout, &replication).to_vec());
+        let incidents = gameday_analysis::diagnosis::explain(
+            &layout,
+            &replication,
+            gameday_analysis::incidents::detect_incidents(&layout, &replication).to_vec(),
+        );
         let warm_up_s = self.branch().loaded.scenario.warm_up.as_secs_f64();
         let is_reported = |incident: &&DegradedPeriod| incident.to_s.unwrap_or(end.as_secs_f64()) > warm_up_s;
         incidents.iter().filter(is_reported).map(|incident| describe(&layout, incident)).collect()

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use gameday_analysis::{metrics, run};
+use gameday_analysis::metrics;
 use gameday_engine::measure::{Calls, Measure};
 use gameday_loader::layout::{Caller, Layout};
 use gameday_loader::schema::{Scenario, Service, Step, walk};
@@ -103,7 +103,7 @@ impl Session {
             "strikes": injections(layout, measure),
             "alerts": monitor.as_ref().map(|monitor| monitor.firing()).unwrap_or_default(),
             "journal": journal.collect::<Value>(),
-            "halted": sim.is_halted().then(|| run::overload(scenario, sim)),
+            "halted": sim.is_halted().then(|| gameday_analysis::simulation::overload(scenario, sim)),
             "digest": (self.present == self.branch().end()).then(|| format!("{:016x}", Digest::combine([sim.digest()]))),
         })
     }

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gameday_analysis::run::monitor;
+use gameday_analysis::simulation::monitor;
 use gameday_engine::added_fault::AddedFault;
 use gameday_engine::assemble::assemble;
 use gameday_engine::event_loop::{EventLoop, MonitoredSim};

@@ -49,13 +49,13 @@ pub(crate) fn check_cell_marker(path: &Path) -> anyhow::Result<()> {
 
 /// Reads a JSON object that gameday wrote, and checks that its format version is supported.
 pub(crate) fn read_json(path: &Path) -> anyhow::Result<Value> {
-    let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text = gameday_files::text::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let object = parse_json(&text).with_context(|| format!("{} is damaged", path.display()))?;
     check_marker(&object, path)?;
     Ok(object)
 }
 
-/// Parses a JSON object, which an editor may have saved with a byte order mark.
+/// Parses a JSON object.
 pub(crate) fn parse_json(text: &str) -> serde_json::Result<Value> {
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).map(Value::Object)
+    serde_json::from_str(text).map(Value::Object)
 }

@@ -21,6 +21,7 @@ use partial_results::Partial;
 use serde_json::{Value, json};
 use sim_core::rng::hash_name;
 use user_files::UserFiles;
+use walkdir::WalkDir;
 
 use crate::{cell_files, format, legacy_sweep};
 
@@ -275,7 +276,7 @@ fn check_summaries(place: &Path, names: &[&str]) -> anyhow::Result<()> {
     for name in names {
         let path = place.join(name);
         // Skip a missing or damaged file here. The code that needs the file reports the error.
-        if let Some(file) = fs::read_to_string(&path).ok().and_then(|text| format::parse_json(&text).ok()) {
+        if let Some(file) = gameday_files::text::read(&path).ok().and_then(|text| format::parse_json(&text).ok()) {
             format::check_marker(&file, &path)?;
         }
     }
@@ -359,7 +360,7 @@ fn is_free(place: &Path, kind: Kind) -> io::Result<bool> {
 
 /// The manifest or plan at `path`, if it exists and gameday wrote it.
 fn read_own_json(path: &Path) -> Option<Value> {
-    let value = format::parse_json(&fs::read_to_string(path).ok()?).ok()?;
+    let value = format::parse_json(&gameday_files::text::read(path).ok()?).ok()?;
     value["gameday"].is_string().then_some(value)
 }
 
@@ -387,30 +388,28 @@ fn is_folder(path: &Path) -> bool {
 /// Lists every file and empty folder under `folder` as a relative path, without following links. Returns nothing if
 /// `folder` does not exist.
 fn leaves_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let mut ends = Vec::new();
-    let mut folders = vec![PathBuf::new()];
-    while let Some(next) = folders.pop() {
-        let path = folder.join(&next);
-        let entries = match fs::read_dir(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => continue,
-            read => read.with_context(|| format!("cannot read {}", path.display()))?,
+    let mut leaves: Vec<PathBuf> = Vec::new();
+    for entry in WalkDir::new(folder).min_depth(1) {
+        let entry = match entry {
+            Err(error) if error.io_error().is_some_and(|cause| cause.kind() == ErrorKind::NotFound) => continue,
+            entry => entry.map_err(unreadable)?,
         };
-        let mut is_empty = true;
-        for entry in entries {
-            let entry = entry.with_context(|| format!("cannot read {}", path.display()))?;
-            let kind = entry.file_type().with_context(|| format!("cannot read {}", entry.path().display()))?;
-            if kind.is_dir() && is_mounted(&entry.path()) {
-                bail!("{} is a mount point inside the results folder and cannot be moved", entry.path().display());
-            }
-            let list = if kind.is_dir() { &mut folders } else { &mut ends };
-            list.push(next.join(entry.file_name()));
-            is_empty = false;
+        if entry.file_type().is_dir() && is_mounted(entry.path()) {
+            bail!("{} is a mount point inside the results folder and cannot be moved", entry.path().display());
         }
-        if is_empty && next != Path::new("") {
-            ends.push(next);
-        }
+
+        let name = entry.path().strip_prefix(folder).expect("an entry is below its folder");
+        // A folder comes just before its first entry.
+        leaves.pop_if(|last| name.parent() == Some(last));
+        leaves.push(name.to_owned());
     }
-    Ok(ends)
+    Ok(leaves)
+}
+
+/// Names the file or folder at which a walk has failed.
+pub(crate) fn unreadable(error: walkdir::Error) -> anyhow::Error {
+    let context = format!("cannot read {}", error.path().unwrap_or(Path::new("a folder")).display());
+    anyhow::Error::from(error.into_io_error().expect("links are not followed, so there is no loop")).context(context)
 }
 
 /// The canonical path of `place`. Creates its parent folder if necessary.

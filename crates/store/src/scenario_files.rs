@@ -1,13 +1,12 @@
 //! Finds gameday's files in a folder.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use gameday_loader::text::Source;
 use gameday_syntax::source::has_ron_extension;
+use walkdir::{DirEntry, WalkDir};
 
-use crate::results_folder;
+use crate::results_folder::{self, unreadable};
 
 /// The folders of build output and dependencies, which are not searched.
 const GENERATED: [&str; 2] = ["target", "node_modules"];
@@ -16,17 +15,18 @@ const GENERATED: [&str; 2] = ["target", "node_modules"];
 ///
 /// Hidden folders, results folders and links to folders are not searched.
 pub fn below(folder: &Path, is_wanted: &dyn Fn(&Path) -> bool) -> anyhow::Result<Vec<PathBuf>> {
-    let cannot = || format!("cannot read {}", folder.display());
-    let mut entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>).with_context(cannot)?;
-    entries.sort_by_key(fs::DirEntry::file_name);
+    let is_searched = |entry: &DirEntry| {
+        let is_generated = GENERATED.iter().any(|name| entry.file_name() == *name);
+        let is_skipped = entry.file_type().is_dir() && (is_generated || results_folder::kind(entry.path()).is_some());
+        !is_skipped && !entry.file_name().to_string_lossy().starts_with('.')
+    };
+
     let mut found = Vec::new();
-    for entry in entries.iter().filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')) {
-        let path = entry.path();
-        let path = path.strip_prefix(".").unwrap_or(&path);
-        if !entry.file_type().with_context(cannot)?.is_dir() {
-            found.extend(is_wanted(path).then(|| path.to_owned()));
-        } else if !GENERATED.iter().any(|name| entry.file_name() == *name) && results_folder::kind(path).is_none() {
-            found.extend(below(path, is_wanted)?);
+    for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_searched) {
+        let entry = entry.map_err(unreadable)?;
+        let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
+        if !entry.file_type().is_dir() && is_wanted(path) {
+            found.push(path.to_owned());
         }
     }
     Ok(found)

@@ -15,7 +15,7 @@ mod trigger_search;
 
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::run::replay;
+use gameday_analysis::simulation::replay;
 use gameday_loader::inputs::Inputs;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;

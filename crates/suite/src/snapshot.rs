@@ -140,7 +140,7 @@ pub fn differences(test: &Test, now: Option<&Judged>, options: &Options) -> anyh
 
 fn lines(text: &str) -> Vec<Line> {
     let mut found = Vec::new();
-    for line in text.trim_start_matches('\u{feff}').lines().map(str::trim) {
+    for line in text.lines().map(str::trim) {
         let (key, value) = line.rsplit_once(": ").unwrap_or((line, ""));
         if !line.is_empty() && !line.starts_with("# ") && key != "format" {
             found.push((key.to_owned(), value.to_owned()));

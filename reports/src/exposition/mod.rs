@@ -1,13 +1,11 @@
 //! Writes the Prometheus text exposition format. OpenMetrics differs from it in a few details.
 //!
 //! Numbers follow Go's shortest `%g` format. Backslashes and line breaks are escaped, and so is `"` in labels.
-//! Histogram buckets are cumulative and end with `+Inf`. [`check`] validates a text as the Prometheus parser does.
+//! Histogram buckets are cumulative and end with `+Inf`.
 //!
 //! Source: prometheus/common, `expfmt/text_create.go`.
 //!
 //! Not supported: summaries, exemplars and UTF-8 names.
-
-pub mod check;
 
 /// A number as Prometheus writes it: `1.7560473e+06`, `2693`, `+Inf`, `NaN`.
 pub fn number(value: f64) -> String {
@@ -121,7 +119,7 @@ mod tests {
         h_sum{a="y"} 0
         h_count{a="y"} 0
         "#);
-        assert_eq!(check::check(&text), Ok(()));
+        assert_eq!(gameday_test_support::exposition::check(&text), Ok(()));
         assert_eq!(name("wait.p99 (ms)"), "wait_p99__ms_");
     }
 }

@@ -40,7 +40,7 @@ pub fn check_format(text: &str) -> Result<Option<u32>, FormatError> {
 }
 
 fn lines(text: &str) -> impl Iterator<Item = &str> {
-    text.trim_start_matches('\u{feff}').lines().map(str::trim)
+    text.lines().map(str::trim)
 }
 
 /// Why a snapshot cannot be parsed.

@@ -3,7 +3,6 @@
 use gameday_availability::Unavailability;
 use gameday_loader::schema::{Allowance, Fault, Scenario};
 use models::chaos::Hits;
-use serde::{Deserialize, Serialize};
 use sim_core::condition::{Condition, ConditionKind};
 use sim_core::miss::Miss;
 use sim_core::results::{Check, Verdict};
@@ -20,20 +19,6 @@ const NOT_ESTIMATED: &str = "this metric is not estimated over a period, unlike 
 const NEAR_LIMIT: &str = "the interval includes the limit";
 const MOSTLY_UNSEEN: &str =
     "the interval includes the limit, because of outages that do not end or that had too few episodes";
-
-/// The estimate of a metric whose value is `offset + factor × unavailability`.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Estimated {
-    pub(crate) unavailability: Unavailability,
-    pub(crate) offset: f64,
-    pub(crate) factor: f64,
-}
-
-impl Estimated {
-    pub(crate) fn at(&self, unavailability: f64) -> f64 {
-        self.offset + self.factor * unavailability
-    }
-}
 
 impl Evidence {
     pub(crate) fn estimated(scenario: &Scenario, checks: Vec<CheckSample>, findings: Vec<Condition>) -> Evidence {

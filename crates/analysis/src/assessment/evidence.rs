@@ -141,7 +141,7 @@ impl Evidence {
     ) -> Evidence {
         let (checks, named): (Vec<_>, Vec<_>) = check_samples::samples(layout, replication, values).into_iter().unzip();
         let named = layout.scenario.expect.iter().zip(&named).filter_map(|(expect, own)| Some((expect, own.as_ref()?)));
-        let incidents = metrics::detect_incidents(layout, replication);
+        let incidents = crate::incidents::detect_incidents(layout, replication);
         let collector = Collector { layout, allowances: &layout.scenario.allow, named: named.collect(), incidents };
         let endings = Endings::new(layout, replication, incidents);
         let record = |incident: &DegradedPeriod| IncidentRecord {
@@ -196,8 +196,8 @@ impl Evidence {
 
     /// Adds the root cause and the CPU peaks, which studies and planning read from a stored replication.
     pub(crate) fn add_diagnosis(&mut self, layout: &Layout<'_>, replication: &Replication) {
-        let worst = metrics::detect_incidents(layout, replication).iter().take(1).cloned().collect();
-        let explained = metrics::explain(layout, replication, worst);
+        let worst = crate::incidents::detect_incidents(layout, replication).iter().take(1).cloned().collect();
+        let explained = crate::diagnosis::explain(layout, replication, worst);
         let chain = explained.into_iter().flat_map(|incident| incident.why.chain.into_iter().rev());
 
         self.causes = chain.map(|cause| (cause.at, cause.claim)).collect();

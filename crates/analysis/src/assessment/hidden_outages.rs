@@ -20,9 +20,10 @@ use super::evidence::whole_seconds;
 use super::incident_endings::{Ending, Endings, grace_s};
 use super::pile_up::saturated;
 use super::{restart_loops, unfinished_releases};
+use crate::incidents::detect_incidents;
+use crate::incidents::requests::small_parts::{entry_incidents, lasting_rise, lasting_slowdown};
+use crate::metrics::Replication;
 use crate::metrics::check_samples::CheckSample;
-use crate::metrics::incidents::requests::small_parts::{entry_incidents, lasting_rise, lasting_slowdown};
-use crate::metrics::{Replication, detect_incidents};
 
 /// The fraction of a workload's long-lived clients that may be disconnected at the end.
 const DISCONNECTED_MAX: f64 = 0.01;

@@ -15,7 +15,8 @@ use sim_core::condition::ConditionKind;
 
 use super::gap_exposure::{ExposedGap, TOO_SHORT};
 use super::incident_endings::grace_s;
-use crate::metrics::{Replication, detect_incidents};
+use crate::incidents::detect_incidents;
+use crate::metrics::Replication;
 
 /// A fault shows its first harm within this fraction of the time that a system gets to recover.
 const ONSET: f64 = 1.0 / 3.0;

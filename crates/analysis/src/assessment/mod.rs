@@ -40,7 +40,6 @@ use sim_core::order::Order;
 use sim_core::results::{Check, Verdict};
 
 pub(crate) use self::demands::demands_hash;
-pub(crate) use self::estimates::Estimated;
 pub use self::evidence::{Evidence, IncidentRecord};
 pub use self::gap_exposure::UNSCORED;
 pub use self::schedule::Schedule;

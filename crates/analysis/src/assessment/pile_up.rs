@@ -17,8 +17,8 @@ use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::stats::mean;
 
+use crate::incidents::component_signals;
 use crate::metrics::Replication;
-use crate::metrics::incidents::component_signals;
 
 /// The utilisation, in percent, at which a service counts as saturated.
 const SATURATED: f64 = 90.0;

@@ -13,9 +13,9 @@ use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::{SimDuration, metric};
 
 use super::data_counters::DataCounter;
-use crate::assessment::Estimated;
 use crate::assessment::accepted_harm::{accepts_all, decides};
 use crate::metrics::catalogue;
+use crate::metrics::check_samples::Estimated;
 use crate::metrics::check_samples::{CheckSample, Rule, metric_rule, slo_rule};
 
 /// What to estimate for a scenario.

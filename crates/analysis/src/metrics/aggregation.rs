@@ -4,7 +4,7 @@ use sim_core::metric;
 use sim_core::metric_value::Metric;
 
 use super::PROBABILITY;
-use super::incidents::queues::{MESSAGE_AGE_MAX, MESSAGE_AGE_WARM};
+use crate::incidents::queues::{MESSAGE_AGE_MAX, MESSAGE_AGE_WARM};
 
 /// The units that only counts of events have.
 const EVENT_UNITS: [&str; 8] = ["times", "strikes", "victims", "probes", "commands", "attempts", "users", PROBABILITY];

@@ -35,7 +35,7 @@ const FIRING_TIME: &str = "rang_for";
 
 /// Computes the metrics of the pager (all notifications together), of each SLO and of each alert. An alert that cannot
 /// be evaluated gets NaN values.
-pub(super) fn metrics(
+pub(crate) fn metrics(
     settings: &Monitoring,
     replication: &Replication,
     incidents: &[DegradedPeriod],
@@ -87,7 +87,7 @@ fn alert_metrics(name: &str, [fired, false_alarms, seconds, without_fault]: [f64
 }
 
 /// Lists the metrics that the named alerts would report, with NaN values.
-pub(super) fn unmeasured(mut names: Vec<&str>) -> Vec<MetricValue> {
+pub(crate) fn unmeasured(mut names: Vec<&str>) -> Vec<MetricValue> {
     names.order_by(Ord::cmp);
     names.dedup();
     names.into_iter().flat_map(|name| alert_metrics(name, [f64::NAN; 4])).collect()
@@ -107,7 +107,7 @@ fn longest_delay(detections: &Detections<'_>) -> Option<f64> {
 }
 
 /// Records for each incident which alert detected it.
-pub(super) fn notice_all(replication: &Replication, incidents: &mut [DegradedPeriod]) {
+pub(crate) fn notice_all(replication: &Replication, incidents: &mut [DegradedPeriod]) {
     let Some(alerts) = &replication.alerts else { return };
     let detections = Detections::new(alerts, incidents);
     let notices: Vec<Notice> = incidents.iter().map(|incident| notice(&detections, incident)).collect();
@@ -115,7 +115,7 @@ pub(super) fn notice_all(replication: &Replication, incidents: &mut [DegradedPer
 }
 
 /// The remaining error budget of each SLO, over time.
-pub(super) fn budgets(replication: &Replication) -> Option<Series> {
+pub(crate) fn budgets(replication: &Replication) -> Option<Series> {
     let budgets = &replication.alerts.as_ref().filter(|alerts| !alerts.seen.budgets.is_empty())?.seen.budgets;
     let group = |budget: &Budget| Group {
         subject: budget.name.clone(),
@@ -142,7 +142,7 @@ fn notice(detections: &Detections<'_>, incident: &DegradedPeriod) -> Notice {
 }
 
 /// Adds the alerts and notifications in order, each rule's outcome, and the problems with the rules.
-pub(super) fn add_logs(logs: &mut Logs, alerts: &Alerting, incidents: &[DegradedPeriod]) {
+pub(crate) fn add_logs(logs: &mut Logs, alerts: &Alerting, incidents: &[DegradedPeriod]) {
     for alert in &alerts.seen.all {
         let mut labels = alert.labels.clone();
         let summary = alert.annotations.get("summary").or_else(|| alert.annotations.get("description"));

@@ -1,5 +1,6 @@
 //! Measures each `expect` entry in one replication. The [assessment](crate::assessment) judges these samples.
 
+use gameday_availability::Unavailability;
 use gameday_engine::measure::Tally;
 use gameday_engine::measure::subject::Subject;
 use gameday_loader::layout::Layout;
@@ -13,7 +14,8 @@ use super::alerts::AlertSample;
 use super::check_metrics::{catalogue_of, nameable, tallies};
 use super::confidence_intervals::latency::{self, PackedBatch, Statistic};
 use super::derived_values::{self, Totals};
-use super::{Catalogue, Replication, aggregation, detect_incidents};
+use super::{Catalogue, Replication, aggregation};
+use crate::incidents::detect_incidents;
 
 /// A check on the mean latency of successful requests may leave out at most this fraction of the demand. A percentile
 /// may leave out the fraction above it.
@@ -86,7 +88,7 @@ pub(crate) struct CheckSample {
     pub(crate) is_disrupted: bool,
     pub(crate) alerts: Option<AlertSample>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) estimated: Option<crate::assessment::Estimated>,
+    pub(crate) estimated: Option<Estimated>,
 }
 
 impl Observation {
@@ -407,5 +409,19 @@ fn observe(MetricValue { metric, value, .. }: &MetricValue, others: &[MetricValu
         Observation::NoSuccess
     } else {
         Observation::Missing
+    }
+}
+
+/// The estimate of a metric whose value is `offset + factor × unavailability`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Estimated {
+    pub(crate) unavailability: Unavailability,
+    pub(crate) offset: f64,
+    pub(crate) factor: f64,
+}
+
+impl Estimated {
+    pub(crate) fn at(&self, unavailability: f64) -> f64 {
+        self.offset + self.factor * unavailability
     }
 }

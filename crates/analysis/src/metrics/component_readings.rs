@@ -11,12 +11,12 @@ use sim_core::Time;
 use sim_core::metric_value::{Better, MetricValue};
 use sim_core::results::{Group, Series};
 
-use super::incidents::component_signals::Readings;
-use super::incidents::queues::{History, MESSAGE_AGE_MAX, MESSAGE_AGE_WARM};
 use super::{Replication, chunk_means, cluster, quantile_ms};
+use crate::incidents::component_signals::Readings;
+use crate::incidents::queues::{History, MESSAGE_AGE_MAX, MESSAGE_AGE_WARM};
 
 /// The metrics that components, shards, policies and connected clients reported.
-pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
+pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let meters = replication.measure.components.iter().enumerate();
     let components = layout.scenario.components.iter().zip(meters);
     let mut checked = layout.scenario.expect.iter().filter_map(|expect| expect.metric.as_deref());
@@ -107,7 +107,7 @@ fn scaled(kind: Kind, sum: &Sum) -> f64 {
 }
 
 /// Returns a component metric's value in each sampling interval: a rate per second for counts, and otherwise the mean.
-pub(super) fn over_time(meter: &ReadingMeter, steps: &[StepMetrics]) -> Vec<f64> {
+pub(crate) fn over_time(meter: &ReadingMeter, steps: &[StepMetrics]) -> Vec<f64> {
     let value = |((_, sum), step): (&(Time, Sum), &StepMetrics)| match meter.reading.kind {
         Kind::Count(_) | Kind::Loss(_) => sum.sum as f64 / step.length.as_secs_f64(),
         kind => scaled(kind, sum),
@@ -116,7 +116,7 @@ pub(super) fn over_time(meter: &ReadingMeter, steps: &[StepMetrics]) -> Vec<f64>
 }
 
 /// The unit of the values that [`over_time`] returns.
-pub(super) fn unit_over_time(kind: Kind) -> &'static str {
+pub(crate) fn unit_over_time(kind: Kind) -> &'static str {
     match kind {
         Kind::Count(_) | Kind::Loss(_) => "1/s",
         Kind::Share => "%",
@@ -127,7 +127,7 @@ pub(super) fn unit_over_time(kind: Kind) -> &'static str {
 
 /// Returns one time series per reported metric. Each series has a group for every workload, component, shard or policy
 /// that reports the metric.
-pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
+pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
     let mut list: Vec<Series> = Vec::new();
     let components = layout.scenario.components.keys().zip(&replication.measure.components);
     let policies = replication.measure.policies.values().map(|policy| ("policy", &policy.name, &policy.meters));

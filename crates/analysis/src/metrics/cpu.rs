@@ -8,7 +8,7 @@ use sim_core::Time;
 use sim_core::metric_value::MetricValue;
 
 /// Computes a service's CPU throttling and starvation metrics, where they apply. The warm-up period is excluded.
-pub(super) fn metrics(
+pub(crate) fn metrics(
     scenario: &Scenario,
     measure: &Measure,
     id: ServiceId,
@@ -22,11 +22,11 @@ pub(super) fn metrics(
 }
 
 /// The fraction of CFS periods in which a pod used up its CPU quota and was throttled.
-pub(super) fn throttled_share(usage: &CpuUsage) -> f64 {
+pub(crate) fn throttled_share(usage: &CpuUsage) -> f64 {
     usage.throttled_periods as f64 / usage.periods.max(1) as f64
 }
 
 /// The fraction of runnable time spent waiting for CPU because the node was saturated. Throttled time is excluded.
-pub(super) fn starved_share(usage: &CpuUsage) -> f64 {
+pub(crate) fn starved_share(usage: &CpuUsage) -> f64 {
     if usage.starved > 0.0 { usage.starved / (usage.used + usage.starved) } else { 0.0 }
 }

@@ -1,8 +1,8 @@
 //! Puts the recorded decisions of controllers into words, for root causes and for the table `decisions`.
 
-pub(super) mod analyses;
-pub(super) mod elections;
-pub(super) mod flapping;
+pub(crate) mod analyses;
+pub(crate) mod elections;
+pub(crate) mod flapping;
 
 use gameday_engine::measure::Measure;
 use gameday_loader::layout::Layout;
@@ -17,19 +17,19 @@ use sim_core::logs::ControllerDecision;
 use sim_core::order::Order;
 
 /// A decision, or a series of them, and the settings behind it.
-pub(super) struct Explained {
-    pub(super) from: Time,
-    pub(super) to: Time,
+pub(crate) struct Explained {
+    pub(crate) from: Time,
+    pub(crate) to: Time,
     /// The kind of cause.
-    pub(super) kind: CauseKind,
+    pub(crate) kind: CauseKind,
     /// What the controller did.
-    pub(super) claim: String,
+    pub(crate) claim: String,
     /// The settings with their values, such as "`pre_vote` is false".
-    pub(super) settings: String,
+    pub(crate) settings: String,
 }
 
 /// The decisions of flapping autoscalers, release analyses and elections, in order.
-pub(super) fn log(layout: &Layout<'_>, measure: &Measure, end: Time) -> Vec<ControllerDecision> {
+pub(crate) fn log(layout: &Layout<'_>, measure: &Measure, end: Time) -> Vec<ControllerDecision> {
     let decisions = &measure.cluster.decisions;
     let mut all = Vec::new();
     for set in decisions.autoscalers.keys() {
@@ -68,7 +68,7 @@ pub(super) fn log(layout: &Layout<'_>, measure: &Measure, end: Time) -> Vec<Cont
 }
 
 /// Quotes the setting at `path` within `settings`, as in "`step` is Pods(1)".
-pub(super) fn quote(settings: &impl Serialize, path: &str) -> String {
+pub(crate) fn quote(settings: &impl Serialize, path: &str) -> String {
     match value(settings, path) {
         Some(value) => format!("`{path}` is {value}"),
         None => format!("`{path}` has its default"),
@@ -76,7 +76,7 @@ pub(super) fn quote(settings: &impl Serialize, path: &str) -> String {
 }
 
 /// Quotes the setting behind a decision of an autoscaler, and the one that acts together with it.
-pub(super) fn quote_constraint(settings: &Autoscaler, Constraint { rule, setting }: Constraint) -> String {
+pub(crate) fn quote_constraint(settings: &Autoscaler, Constraint { rule, setting }: Constraint) -> String {
     // An HPA's target for CPU or memory can also be an entry of `metrics`.
     let is_listed = ["cpu", "memory"].contains(&setting)
         && value(settings, setting).is_none()
@@ -96,7 +96,7 @@ pub(super) fn quote_constraint(settings: &Autoscaler, Constraint { rule, setting
 }
 
 /// The value at `path` within `settings`, on one line. The empty path gives all of them. `None` if it is not set.
-pub(super) fn value(settings: &impl Serialize, path: &str) -> Option<String> {
+pub(crate) fn value(settings: &impl Serialize, path: &str) -> Option<String> {
     let text = text::write("", settings);
     let span = if path.is_empty() { 0..text.len() } else { Outline::parse(&text).ok()?.span(path)? };
 
@@ -110,7 +110,7 @@ pub(super) fn value(settings: &impl Serialize, path: &str) -> Option<String> {
 }
 
 /// The settings of the autoscaler of a replica set, as the scenario states them.
-pub(super) fn autoscaler<'a>(layout: &Layout<'a>, set: ReplicaSetId) -> &'a Autoscaler {
+pub(crate) fn autoscaler<'a>(layout: &Layout<'a>, set: ReplicaSetId) -> &'a Autoscaler {
     let id = layout.pods[usize::from(set.0)].service;
     let service = &layout.scenario.services[usize::from(id.0)];
     let group = service.groups.iter().zip(layout.pods_of(id)).find(|(_, other)| *other == set);

@@ -14,8 +14,9 @@ use sim_core::metric_value::MetricValue;
 use sim_core::{Time, metric};
 
 use super::check_metrics::tallies;
-use super::{Replication, chunk_means, detect_incidents, harm, mean};
+use super::{Replication, chunk_means, harm, mean};
 use crate::derived_metrics::{ERROR_RATE, REPLICAS, THROUGHPUT};
+use crate::incidents::detect_incidents;
 
 /// System-wide values that are computed once and shared by all windows of a replication.
 pub(super) struct Totals {

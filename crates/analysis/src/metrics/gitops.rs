@@ -7,7 +7,7 @@ use sim_core::logs::GitOpsRevert;
 use super::Replication;
 
 /// What a controller did to revert a change: "scaled from 8 back to 4".
-pub(super) fn describe(layout: &Layout<'_>, drift: Drift) -> String {
+pub(crate) fn describe(layout: &Layout<'_>, drift: Drift) -> String {
     match drift {
         Drift::Replicas(live, in_git) => format!("scaled from {live} back to {in_git}"),
         Drift::Settings(action) => format!("undid {}", layout.faults[usize::from(action.0)]),
@@ -16,7 +16,7 @@ pub(super) fn describe(layout: &Layout<'_>, drift: Drift) -> String {
 }
 
 /// The reverted changes, in order.
-pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<GitOpsRevert> {
+pub(crate) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<GitOpsRevert> {
     let services = &layout.scenario.services;
     let row = |revert: &Reverted| {
         let kind = match revert.drift {

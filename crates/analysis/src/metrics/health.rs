@@ -31,9 +31,9 @@ use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
 use self::incidents::Incidents;
-use super::incidents::requests::elevated_rates::{self, Count, Tolerance};
-use super::incidents::requests::{BAD, Stream};
 use super::{Replication, component_readings};
+use crate::incidents::requests::elevated_rates::{self, Count, Tolerance};
+use crate::incidents::requests::{BAD, Stream};
 
 /// A part of the system is down if at least this fraction of its requests is bad, or if it has no leader for this
 /// fraction of a sampling interval.

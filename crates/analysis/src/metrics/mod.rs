@@ -14,20 +14,18 @@ pub(crate) mod check_samples;
 mod check_validation;
 mod cluster;
 pub(crate) mod combined;
-mod component_readings;
+pub(crate) mod component_readings;
 pub(crate) mod confidence_intervals;
 mod connections;
 mod containers;
-mod cpu;
-mod decisions;
+pub(crate) mod cpu;
+pub(crate) mod decisions;
 mod derived_values;
 mod dora;
-pub(crate) mod failed_checks;
 mod faults_without_effect;
-mod gitops;
+pub(crate) mod gitops;
 pub mod harm;
 mod health;
-pub(crate) mod incidents;
 mod journeys;
 pub mod names;
 pub mod partitions;
@@ -36,11 +34,9 @@ mod queue_limits;
 mod release;
 mod replication_spread;
 mod resource_time_series;
-mod root_cause;
 pub(crate) mod stateful_set_stalls;
 mod telemetry;
 pub mod timeline;
-pub mod triggers;
 
 pub use chaos::journal;
 pub use check_metrics::{catalogue, known};
@@ -51,18 +47,18 @@ use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetric
 use gameday_engine::telemetry::TelemetryStats;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::{Scenario, Service};
-pub use incidents::detect_incidents;
 use models::cluster::ReplicaSetId;
 use models::outcome::Outcome;
 use models::schedule::Unfit;
 pub use names::{Catalogue, NameError};
-pub use root_cause::explain;
-pub(crate) use root_cause::first_causes;
 use sim_core::logs::Logs;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Group, Series};
 use sim_core::stats::{Histogram, mean};
 use sim_core::{SimDuration, Time, metric};
+
+use crate::diagnosis::first_causes;
+use crate::incidents::detect_incidents;
 
 /// The confidence level of all intervals.
 pub(crate) const LEVEL: f64 = 0.95;
@@ -110,7 +106,7 @@ pub struct Replication {
     pub telemetry: TelemetryStats,
     /// What the replication cost to simulate and to measure, in steps of [work](sim_core::work).
     pub work: u64,
-    /// The cached result of [`detect_incidents()`]. The other fields must not change once it is set.
+    /// The cached result of [`detect_incidents`](crate::incidents::detect_incidents). The other fields must not change once it is set.
     pub incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
 }
 
@@ -332,7 +328,7 @@ pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
         list.push(counts("regions", "region", "offered", &regions));
         list.push(latencies("region_latency", "region", &regions));
     }
-    list.extend(root_cause::series(layout, measure));
+    list.extend(crate::diagnosis::root_cause::series(layout, measure));
     list.push(utilisation(scenario, measure));
     list.extend(resource_time_series::series(scenario, measure));
     list.extend(cluster::series(layout, replication));

@@ -14,8 +14,10 @@ use sim_core::metric;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{DegradedPeriod, Group, Series};
 
-use super::root_cause::PREEMPTION;
-use super::{PROBABILITY, Replication, detect_incidents, explain, triggers};
+use super::{PROBABILITY, Replication};
+use crate::diagnosis::root_cause::PREEMPTION;
+use crate::diagnosis::{explain, triggers};
+use crate::incidents::detect_incidents;
 
 /// The root causes of failures that a rollout can produce even if the new version is healthy and enough pods are ready.
 /// The individual failed requests cannot be traced to the release, so their number is taken from the incidents.

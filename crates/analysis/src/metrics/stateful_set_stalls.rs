@@ -13,7 +13,7 @@ fn pod_name(layout: &Layout<'_>, stall: &Stall, ordinal: u32) -> String {
 }
 
 /// The stable identifier of a reason, for machine-readable output.
-pub(super) fn kind(reason: StallReason) -> CauseKind {
+pub(crate) fn kind(reason: StallReason) -> CauseKind {
     match reason {
         StallReason::NodeUnreachable => CauseKind::PodNotReplaced,
         StallReason::VolumeNotDetached => CauseKind::VolumeNotDetached,
@@ -49,7 +49,7 @@ pub(crate) fn describe(layout: &Layout<'_>, replication: &Replication, stall: &S
 }
 
 /// The periods in which pods of StatefulSets could not run.
-pub(super) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<logs::Stall> {
+pub(crate) fn log(layout: &Layout<'_>, replication: &Replication) -> Vec<logs::Stall> {
     let entry = |stall: &Stall| logs::Stall {
         from_s: stall.from.as_secs_f64(),
         until_s: stall.until.map(Time::as_secs_f64),

@@ -20,16 +20,15 @@ use sim_core::root_cause::CheckCause;
 use sim_core::sample::Sample;
 use sim_core::{Seed, SimDuration, Time};
 
-use super::simulation::{Finished, Setup, simulate};
-use super::{RangeRuns, Run};
+use super::{INTERRUPTED, Run, add_assessment, failed_checks};
 use crate::assessment::{self, Assessment, Evidence};
 use crate::cell::Cell;
 use crate::diagnosis::diagnose;
 use crate::metrics::combined::{self, Contribution};
 use crate::metrics::{self, pod_states::PodHistory};
 use crate::progress::{Progress, increments};
-use crate::record::{self, RunRecord};
-use crate::report;
+use crate::record::{self, RangeRuns, RunRecord};
+use crate::simulation::{Finished, Setup, simulate};
 
 const UNPOISONED: &str = "no thread panics while it holds the lock";
 
@@ -212,7 +211,7 @@ impl<'a> Replications<'a> {
     }
 
     fn incidents<'b>(&self, whole: &'b Whole) -> &'b [DegradedPeriod] {
-        metrics::detect_incidents(&self.layout, &whole.finished.replication)
+        crate::incidents::detect_incidents(&self.layout, &whole.finished.replication)
     }
 
     /// Reduces a stated replication, and keeps all of it if the results need that.
@@ -267,7 +266,7 @@ impl<'a> Replications<'a> {
         let partial = self.first();
         let mut evidence =
             Evidence::new(&self.layout, self.task.inputs, &partial.finished.replication, &partial.metrics);
-        evidence.incomplete = Some(report::INTERRUPTED.0.to_owned());
+        evidence.incomplete = Some(INTERRUPTED.0.to_owned());
         assessment::assess(&[&evidence])
     }
 
@@ -306,7 +305,7 @@ impl<'a> Replications<'a> {
         };
 
         let measured = (&described.finished.replication, &described.metrics[..]);
-        let causes = metrics::failed_checks::unexplained(&self.layout, measured, assessment, &results.troubles);
+        let causes = failed_checks::unexplained(&self.layout, measured, assessment, &results.troubles);
         results.check_causes = causes.into_iter().map(|(check, why)| CheckCause { check, why }).collect();
         results.qualifications.caveats.extend(metrics::assumed_fencing::notes(&self.layout, measured.0));
 
@@ -335,7 +334,7 @@ impl<'a> Replications<'a> {
         };
         let diagnosed = listed.filter(|whole| !self.incidents(whole).is_empty()).map(|whole| {
             let mut incidents = self.incidents(whole).to_vec();
-            metrics::failed_checks::put_first(scenario, assessment, &mut incidents);
+            failed_checks::put_first(scenario, assessment, &mut incidents);
             diagnose(layout, (whole.index, &whole.finished.replication), incidents, &replay)
         });
         let (attributions, troubles) = diagnosed.unwrap_or_default();
@@ -364,7 +363,7 @@ impl<'a> Replications<'a> {
             results.logs.pod_states = pods.samples(layout, |node| replication.measure.cluster.node_name(node));
         }
         results.set_triggers(&attributions);
-        report::add_assessment(&mut results, assessment, self.is_interrupted);
+        add_assessment(&mut results, assessment, self.is_interrupted);
         if !self.is_interrupted {
             results.ranges = assessment::metric_ranges(&self.all_evidence()[..self.stated.len()]);
         }

@@ -58,8 +58,12 @@ fn responses(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
     let folder = Folder::new(test);
     let loaded = gameday_analysis::parse(&Source::new("log.ron", text), &folder.0);
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    let seen =
-        gameday_analysis::run::observe(&loaded.scenario, &loaded.inputs, Responses::default(), &AtomicBool::new(false));
+    let seen = gameday_analysis::simulation::observe(
+        &loaded.scenario,
+        &loaded.inputs,
+        Responses::default(),
+        &AtomicBool::new(false),
+    );
     let mut responses = seen.expect("the run is not stopped").0;
     responses.sort_unstable();
     responses

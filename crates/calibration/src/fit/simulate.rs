@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::run::observe;
+use gameday_analysis::simulation::observe;
 use gameday_loader::Loaded;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::run::observe;
+use gameday_analysis::simulation::observe;
 use gameday_loader::inputs::Inputs;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 
-use gameday_analysis::run::observe;
+use gameday_analysis::simulation::observe;
 use gameday_calibration::Verdict;
 use gameday_engine::access_log::AccessLogObserver;
 use gameday_engine::counters::Count;

@@ -58,7 +58,7 @@ pub(super) fn define(path: &str, text: &str, variables: &mut Variables, ledger: 
 pub(super) fn parse(path: &str, text: &str, outer: &Variables, ledger: &mut Ledger) -> Vec<(u32, String, String)> {
     let mut all = Vec::new();
     let mut known = Scope::new(outer);
-    let mut lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let mut lines = (1..).zip(text.lines());
     while let Some((number, line)) = lines.next() {
         let line = line.trim_start();
         if line.is_empty() || line.starts_with('#') {

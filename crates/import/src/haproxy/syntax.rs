@@ -33,7 +33,7 @@ pub(super) fn parse(
     used: &mut Vec<Origin>,
 ) -> Vec<Directive> {
     let mut sections = vec![Directive::implied("global", Vec::new())];
-    for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(start.line().max(1)..) {
+    for (line, number) in text.lines().zip(start.line().max(1)..) {
         let word = |(column, text): (u32, String)| {
             Word::new(substitute(&text, environment, used), start.at(number, start.column() + column))
         };

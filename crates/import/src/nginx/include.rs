@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use regex_lite::Regex;
+use glob::{MatchOptions, Pattern};
 
 use super::syntax::{self, DEPTH_MAX};
 use crate::ImportError;
@@ -151,7 +151,7 @@ impl<'a> Loader<'a> {
         for prefix in prefixes(&main.path).iter().map(String::as_str).chain(["/etc/nginx"]) {
             let Some(glob) = glob(&join(prefix, pattern)).filter(|_| !self.mounted.is_empty()) else { break };
             let mut found: Vec<Source> =
-                self.mounted.iter().filter(|source| glob.is_match(&source.path)).cloned().collect();
+                self.mounted.iter().filter(|source| glob.matches_with(&source.path, GLOB_OPTIONS)).cloned().collect();
             if !found.is_empty() {
                 found.sort_by(|left, right| left.path.cmp(&right.path));
                 return found;
@@ -178,7 +178,8 @@ impl<'a> Loader<'a> {
                 let Some(pattern) = &pattern else { return vec![join(path, part)] };
                 let names = self.disk.list(path);
                 let names = names.iter().map(|name| name.trim_end_matches('/'));
-                let is_match = |name: &&str| pattern.is_match(name.strip_suffix(".template").unwrap_or(name));
+                let is_match =
+                    |name: &&str| pattern.matches_with(name.strip_suffix(".template").unwrap_or(name), GLOB_OPTIONS);
                 names.filter(is_match).map(|name| join(path, name)).collect()
             };
             paths = paths.iter().flat_map(children).collect();
@@ -220,25 +221,11 @@ fn is_glob(pattern: &str) -> bool {
     pattern.contains(['*', '?', '['])
 }
 
-/// Converts a glob(3) pattern to a regular expression. A wildcard matches neither `/` nor a leading dot.
-fn glob(pattern: &str) -> Option<Regex> {
-    let mut regex = "^".to_owned();
-    let mut previous = '/';
-    let mut is_class = false;
-    for c in pattern.chars() {
-        match c {
-            '!' if previous == '[' => regex.push('^'),
-            '[' | ']' => {
-                is_class = c == '[';
-                regex.push(c);
-            }
-            _ if is_class => regex.push(c),
-            '*' if previous == '/' => regex.push_str("(?:[^./][^/]*)?"),
-            '*' => regex.push_str("[^/]*"),
-            '?' => regex.push_str("[^/]"),
-            _ => regex.push_str(&regex_lite::escape(c.encode_utf8(&mut [0; 4]))),
-        }
-        previous = c;
-    }
-    Regex::new(&(regex + "$")).ok()
+/// As in glob(3), a wildcard matches neither `/` nor a leading dot.
+const GLOB_OPTIONS: MatchOptions =
+    MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
+
+/// Parses a glob(3) pattern, in which `**` is `*`, and `[^a]` is `[!a]`.
+fn glob(pattern: &str) -> Option<Pattern> {
+    Pattern::new(&pattern.replace("**", "*").replace("[^", "[!")).ok()
 }

@@ -28,7 +28,7 @@ struct Parser<'a> {
 
 /// Parses `text`, whose first line is at `start`.
 pub(super) fn parse(text: &str, start: &Location) -> Result<Vec<Directive>, ParseError> {
-    let chars = text.trim_start_matches('\u{feff}').chars().peekable();
+    let chars = text.chars().peekable();
     Parser { chars, start, line: start.line().max(1), column: start.column() }.block(None, 0)
 }
 

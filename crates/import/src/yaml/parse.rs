@@ -31,7 +31,6 @@ pub(crate) fn repeated_key(text: &str) -> Option<ParseError> {
 }
 
 fn parse(file: &str, text: &str) -> Result<(Vec<Node>, Option<ParseError>), ParseError> {
-    let text = text.trim_start_matches('\u{feff}');
     let mut result = parse_as_given(file, text);
     let mut text = Cow::Borrowed(text);
     for _ in 0..REPAIRS_MAX {

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use csv::{QuoteStyle, StringRecord, WriterBuilder};
-use gameday_files::CSV_DELIMITERS;
+use gameday_files::csv::{DELIMITERS, is_blank};
 use gameday_files::dates::DayOrder;
 
 use super::request_counts::{Clock, open_counts, value};
-use super::rows::{Rows, is_blank};
+use super::rows::Rows;
 use super::{FileError, csv_cells, open_times, open_tokens};
 use crate::data_files::DataFiles;
 
@@ -62,18 +62,18 @@ pub(crate) fn copy(folder: DataFiles<'_>, file: &str, read: &[&Columns]) -> Resu
     let mut columns = BTreeMap::from_iter(first);
     for other in &read[1..] {
         let (other_rows, found) = other.find(folder, file)?;
-        if other_rows.header != rows.header {
+        if other_rows.header.names != rows.header.names {
             return Err(other_rows.header_error("the columns that are read must be in one header row".to_owned()));
         }
         columns.extend(found);
     }
 
-    let mut names = StringRecord::from_iter(columns.keys().map(|index| &rows.header[*index]));
+    let mut names = StringRecord::from_iter(columns.keys().map(|index| &rows.header.names[*index]));
     // A first name such as `# requests` would turn the header into a comment.
     let indent = is_blank(&names).then_some("");
     names = indent.into_iter().chain(&names).collect();
     // Without quotes, a reader could take a character of a name for the delimiter.
-    let has_delimiter = names.as_slice().bytes().any(|byte| CSV_DELIMITERS.contains(&byte));
+    let has_delimiter = names.as_slice().bytes().any(|byte| DELIMITERS.contains(&byte));
     let style = if has_delimiter { QuoteStyle::NonNumeric } else { QuoteStyle::Necessary };
     let mut writer = WriterBuilder::new().quote_style(style).from_writer(Vec::new());
     writer.write_record(&names).expect("writing to memory cannot fail");

@@ -79,7 +79,7 @@ fn open_times(folder: DataFiles<'_>, file: &str, column: Option<&str>) -> Result
     let index = column.map_or(Ok(0), |column| rows.column(column))?;
     let subject = column.map_or("the first column".to_owned(), |column| format!("column {column:?}"));
     let no_unit = format!("{subject} has no unit: its name must end in _s, _ms, _us or _ns");
-    let nanos = unit(&rows.header[index]).ok_or_else(|| rows.header_error(no_unit))?;
+    let nanos = unit(&rows.header.names[index]).ok_or_else(|| rows.header_error(no_unit))?;
     Ok((rows, index, nanos))
 }
 

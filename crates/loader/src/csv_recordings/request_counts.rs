@@ -28,16 +28,16 @@ fn clock(index: usize, name: &str) -> Option<Clock> {
 /// Opens `file`, and returns its clock and the index of `column`.
 pub(super) fn open_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Result<(Rows, Clock, usize), FileError> {
     let mut rows = Rows::open(folder, file, &|name| matches!(clock(0, name), Some(Clock::Elapsed(..))))?;
-    if !rows.header.iter().any(|name| matches!(clock(0, name), Some(Clock::Elapsed(..)))) {
+    if !rows.header.names.iter().any(|name| matches!(clock(0, name), Some(Clock::Elapsed(..)))) {
         rows = Rows::open(folder, file, &|name| clock(0, name).is_some())?;
     }
-    let clocks = rows.header.iter().enumerate().filter_map(|(index, name)| clock(index, name));
+    let clocks = rows.header.names.iter().enumerate().filter_map(|(index, name)| clock(index, name));
     let no_time = "no time column t_s, t_ms, t_us or t_ns, and no column Time with dates";
     let clock = clocks.min_by_key(|clock| matches!(clock, Clock::Dates(_))).ok_or_else(|| rows.missing(no_time))?;
     let values = match (rows.column(column), clock) {
         // If the default column `requests` is missing, use the only value column. Grafana names that column after the
         // panel's query.
-        (Err(_), Clock::Dates(time)) if rows.header.len() == 2 && column == "requests" => 1 - time,
+        (Err(_), Clock::Dates(time)) if rows.header.names.len() == 2 && column == "requests" => 1 - time,
         (found, _) => found?,
     };
     Ok((rows, clock, values))
@@ -114,7 +114,7 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError
 /// Returns the time unit of a column of rates, in seconds, such as 60 for requests per minute. Returns `None` if the
 /// column holds counts.
 fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, FileError> {
-    let name = rows.header[index].to_ascii_lowercase();
+    let name = rows.header.names[index].to_ascii_lowercase();
     let mut period = csv_cells::period(&name);
     let mut is_whole = true;
     if !has_dates {
@@ -132,7 +132,7 @@ fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>,
         None if is_whole => Err(rows.header_error(format!(
             "column {:?} is ambiguous: it can hold requests per second or per interval; name it requests_per_s or \
              requests_count",
-            rows.quote(&rows.header[index])
+            rows.quote(&rows.header.names[index])
         ))),
         _ => Ok(period.or(Some(1.0))),
     }
@@ -150,7 +150,7 @@ pub(super) fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), Fil
 fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDuration) -> Result<Vec<u64>, FileError> {
     // Require whole numbers only for plain counts. Rates have fractions, and so does `increase()`, which Prometheus
     // extrapolates.
-    let is_exact = period.is_none() && !rows.header[index].contains("increase(");
+    let is_exact = period.is_none() && !rows.header.names[index].contains("increase(");
     let mut counts = Vec::new();
     let mut total = 0_u64;
     let mut carried = 0.0;

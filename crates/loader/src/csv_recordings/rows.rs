@@ -1,13 +1,11 @@
-//! Reads the rows of a CSV file in any usual dialect.
+//! Reads the rows of a recording, and says where one is wrong.
 //!
-//! The delimiter is a comma, semicolon, tab or vertical bar. Names are compared without regard to case. Blank rows,
-//! comments and the rows above the header are skipped.
+//! Names are compared without regard to case. Blank rows and comments are skipped.
 
 use std::io::{Cursor, Read};
 use std::sync::Arc;
 
-use csv::{Reader, StringRecord};
-use gameday_files::CSV_DELIMITERS;
+use gameday_files::csv::{self, Header, Reader, StringRecord, filled, is_blank};
 use gameday_files::numbers::{self, Decimal, NotNumber};
 
 use super::{FileError, REQUESTS_MAX, open};
@@ -15,8 +13,6 @@ use crate::data_files::DataFiles;
 
 /// The maximum size of a recording file, in bytes (256 MiB). The loaded recording may take four times as much memory.
 const SIZE_MAX: u64 = 1 << 28;
-/// The number of leading rows that are searched for the header.
-const TITLE_ROWS_MAX: usize = 30;
 
 /// A CSV file, row by row.
 pub(super) struct Rows {
@@ -24,13 +20,9 @@ pub(super) struct Rows {
     /// Whether error messages may quote the file's content.
     may_quote: bool,
     text: Arc<[u8]>,
-    delimiter: u8,
     decimal: Decimal,
     reader: Reader<Cursor<Arc<[u8]>>>,
-    pub(super) header: StringRecord,
-    header_line: u64,
-    /// The number of cells in the header row, including empty ones at its end.
-    columns_max: usize,
+    pub(super) header: Header,
     row: StringRecord,
 }
 
@@ -51,51 +43,22 @@ impl Rows {
                 format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20),
             ));
         }
-        let text: Arc<[u8]> = gameday_files::text::decode(bytes).map_err(unreadable)?.into_bytes().into();
-        let header = StringRecord::new();
-        let row = StringRecord::new();
-        let reader = reader(&text, b',');
-        let mut rows = Rows {
-            file,
-            may_quote,
-            text,
-            delimiter: b',',
-            decimal: Decimal::Point,
-            reader,
-            header,
-            header_line: 0,
-            columns_max: 0,
-            row,
-        };
-        // Use the delimiter that gives the most columns, or a comma if the file has a single column.
-        let headers = |is_wanted: &dyn Fn(&str) -> bool| {
-            CSV_DELIMITERS
-                .iter()
-                .rev()
-                .filter_map(|delimiter| rows.find_header(*delimiter, is_wanted))
-                .collect::<Vec<_>>()
-        };
-        let found = Some(headers(is_wanted)).filter(|found| !found.is_empty()).unwrap_or_else(|| headers(&|_| true));
-        let best = found.into_iter().max_by_key(|(_, header)| header.len());
-        (rows.delimiter, rows.header) = best.ok_or_else(|| rows.error_at(None, "the file is empty"))?;
-        rows.header_line = rows.line_of(&rows.header);
-        rows.columns_max = rows.header.len();
-        // Some exports end every line with a delimiter.
-        rows.header.truncate(filled(&rows.header));
-        if rows.delimiter != b',' {
+        let text = gameday_files::text::decode(bytes).map_err(unreadable)?;
+
+        let header = Header::find(&text, &|row| row.iter().any(is_wanted)).or_else(|| Header::find(&text, &|_| true));
+        let header = header.ok_or_else(|| FileError::new(&file, None, "the file is empty"))?;
+        let text: Arc<[u8]> = text.into_bytes().into();
+        let reader = header.rows(Cursor::new(Arc::clone(&text)));
+        let mut rows =
+            Rows { file, may_quote, text, decimal: Decimal::Point, reader, header, row: StringRecord::new() };
+        if rows.header.delimiter != b',' {
             rows.decimal = rows.find_decimal();
+            rows.rewind();
         }
-        rows.rewind();
         Ok(rows)
     }
 
-    fn find_header(&self, delimiter: u8, is_wanted: &dyn Fn(&str) -> bool) -> Option<(u8, StringRecord)> {
-        let rows = reader(&self.text, delimiter).into_records().map_while(Result::ok).filter(|row| !is_blank(row));
-        Some((delimiter, rows.take(TITLE_ROWS_MAX).find(|row| row.iter().any(is_wanted))?))
-    }
-
     fn find_decimal(&mut self) -> Decimal {
-        self.rewind();
         while self.reader.read_record(&mut self.row).unwrap_or(false) {
             if let Some(decimal) = self.row.iter().find_map(Decimal::shown_by) {
                 return decimal;
@@ -106,9 +69,7 @@ impl Rows {
 
     /// Goes back to the first row after the header.
     pub(super) fn rewind(&mut self) {
-        self.reader = reader(&self.text, self.delimiter);
-        while self.reader.read_record(&mut self.row).unwrap_or(false) && self.row.position() != self.header.position() {
-        }
+        self.reader = self.header.rows(Cursor::new(Arc::clone(&self.text)));
     }
 
     /// Moves on to the next row; false at the end.
@@ -123,11 +84,11 @@ impl Rows {
                 continue;
             }
             let found = self.row.len();
-            let expected = self.header.len();
+            let expected = self.header.names.len();
             // A number in a column without a name is probably the rest of one with a thousands separator, as in `1,200`.
             let has_stray_number =
                 self.row.iter().skip(expected).any(|cell| cell.starts_with(|c: char| c.is_ascii_digit()));
-            if found < expected || filled(&self.row) > self.columns_max || has_stray_number {
+            if found < expected || filled(&self.row) > self.header.cells || has_stray_number {
                 return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
             }
             return Ok(true);
@@ -145,8 +106,8 @@ impl Rows {
     }
 
     pub(super) fn column(&self, name: &str) -> Result<usize, FileError> {
-        let exact = self.header.iter().position(|header| header == name);
-        let found = exact.or_else(|| self.header.iter().position(|header| is_same(header, name)));
+        let exact = self.header.names.iter().position(|header| header == name);
+        let found = exact.or_else(|| self.header.names.iter().position(|header| is_same(header, name)));
         found.ok_or_else(|| self.missing(&format!("no column {name:?}")))
     }
 
@@ -199,29 +160,21 @@ impl Rows {
     }
 
     pub(super) fn not_a_number(&self, index: usize) -> FileError {
-        let column = self.quote(&self.header[index]);
+        let column = self.quote(&self.header.names[index]);
         self.row_error(format!("the value in column {column:?} is not a number"))
     }
 
     /// An error about the current row.
     pub(super) fn row_error(&self, message: String) -> FileError {
-        self.error_at(Some(self.line_of(&self.row)), message)
+        self.error_at(Some(csv::line_of(&self.row, &self.text)), message)
     }
 
     pub(super) fn header_error(&self, message: String) -> FileError {
-        self.error_at(Some(self.header_line), message)
+        self.error_at(Some(self.header.line), message)
     }
 
     pub(super) fn error_at(&self, line: Option<u64>, message: impl Into<String>) -> FileError {
         FileError::new(&self.file, line, message)
-    }
-
-    /// Returns the line number of `row`. If empty lines precede the row, the CSV reader reports the position of the
-    /// first of them, so their number is added.
-    fn line_of(&self, row: &StringRecord) -> u64 {
-        let Some(position) = row.position() else { return 0 };
-        let rest = self.text.get(position.byte() as usize..).unwrap_or_default();
-        position.line() + rest.iter().take_while(|byte| **byte == b'\n').count() as u64
     }
 }
 
@@ -229,20 +182,4 @@ impl Rows {
 pub(super) fn is_same(a: &str, b: &str) -> bool {
     let plain = |name: &str| name.to_lowercase().replace([' ', '-'], "_");
     plain(a) == plain(b)
-}
-
-fn reader(text: &Arc<[u8]>, delimiter: u8) -> Reader<Cursor<Arc<[u8]>>> {
-    let mut builder = csv::ReaderBuilder::new();
-    builder.trim(csv::Trim::All).has_headers(false).flexible(true).delimiter(delimiter);
-    builder.from_reader(Cursor::new(Arc::clone(text)))
-}
-
-/// The number of cells in `row`, without the empty ones at its end.
-fn filled(row: &StringRecord) -> usize {
-    row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count()
-}
-
-/// Whether a row has no values: it is empty, a comment, or Excel's `sep=` line.
-pub(super) fn is_blank(row: &StringRecord) -> bool {
-    row.iter().all(str::is_empty) || row[0].starts_with("# ") || row[0].starts_with("sep=")
 }

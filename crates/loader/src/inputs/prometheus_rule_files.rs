@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use monitoring::promql::Settings;
 use monitoring::rules::{self, Problem, Rules};
-use sim_core::order::Order;
+use walkdir::WalkDir;
 
 use crate::csv_recordings;
 use crate::data_files::DataFiles;
@@ -57,20 +57,14 @@ pub(super) fn describe(entry: &str, problems: &[Problem]) -> String {
 /// Hidden entries and links to folders are skipped. A file that cannot be read is included, so that it is reported.
 pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        let Ok(entries) = std::fs::read_dir(&folder) else { continue };
-        for entry in entries.flatten().filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')) {
-            let path = entry.path();
-            let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                folders.push(path);
-            } else if ["yaml", "yml", "json", "rules", "rule"].contains(&&*extension) && path.is_file() {
-                let has_rules = gameday_files::text::read(&path).map_or(true, |text| rules::are_in(&text));
-                found.extend(has_rules.then_some(path));
-            }
+    let entries = WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter();
+    for entry in entries.filter_entry(|entry| !entry.file_name().to_string_lossy().starts_with('.')).flatten() {
+        let path = entry.into_path();
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let may_have_rules = ["yaml", "yml", "json", "rules", "rule"].contains(&&*extension) && path.is_file();
+        if may_have_rules && gameday_files::text::read(&path).map_or(true, |text| rules::are_in(&text)) {
+            found.push(path);
         }
     }
-    found.order_by(Ord::cmp);
     found
 }

@@ -3,10 +3,7 @@
 //! A [`Detector`] learns a baseline and the typical deviation from it, such as a mean and a standard deviation. A
 //! sample's score is its distance from the baseline, divided by the typical deviation. Every detector has an alert
 //! threshold and a cooldown, which suppresses repeated alerts for one anomaly.
-//!
-//! [`Score`] evaluates a detector on series with labelled anomalies.
 
-mod benchmark_score;
 mod change_point;
 mod ewma;
 mod holt_winters;
@@ -17,7 +14,6 @@ mod z_score;
 
 use std::fmt::Debug;
 
-pub use benchmark_score::Score;
 pub use change_point::ChangePoint;
 use dyn_clone::DynClone;
 pub use ewma::Ewma;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use gameday_files::paths::{canonical, real, shown};
 use gameday_review::{ChangedFile, FileStatus, Review};
 use import::layout::targets::is_deployment_change;
+use walkdir::WalkDir;
 
 use super::changed_settings::changed_lines;
 use super::other_targets::OtherTargets;
@@ -41,7 +42,7 @@ impl ChangedFiles {
         let [Ok(old), Ok(new)] = [old, new].map(canonical) else { return ChangedFiles::default() };
         let mut names = BTreeSet::new();
         if old.is_dir() && new.is_dir() {
-            [&old, &new].into_iter().for_each(|root| add_files(root, Path::new(""), &mut names));
+            names.extend(files_below(&old).chain(files_below(&new)));
         }
         names.retain(|name| {
             let [old, new] = [&old, &new].map(|root| root.join(name));
@@ -140,13 +141,9 @@ impl ChangedFiles {
     }
 }
 
-fn add_files(root: &Path, folder: &Path, names: &mut BTreeSet<PathBuf>) {
-    for entry in fs::read_dir(root.join(folder)).into_iter().flatten().flatten().filter(|own| own.file_name() != ".git")
-    {
-        let name = folder.join(entry.file_name());
-        match entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            true => add_files(root, &name, names),
-            false => _ = names.insert(name),
-        }
-    }
+/// The paths in `root` of all its files and links, apart from those of Git.
+fn files_below(root: &Path) -> impl Iterator<Item = PathBuf> {
+    let entries = WalkDir::new(root).min_depth(1).into_iter().filter_entry(|entry| entry.file_name() != ".git");
+    let files = entries.flatten().filter(|entry| !entry.file_type().is_dir());
+    files.map(move |file| file.path().strip_prefix(root).expect("an entry is below its folder").to_owned())
 }

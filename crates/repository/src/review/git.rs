@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
-use gameday_files::paths::{Syntax, canonical, real, relative, stays_inside};
+use gameday_files::paths::{canonical, real, relative, shown, stays_inside};
 use gameday_review::Review;
 use tempfile::TempDir;
 
@@ -240,11 +240,14 @@ impl Checkout {
         for change in review.changes.iter_mut().map(|reviewed| &mut reviewed.change) {
             change.set_by.iter_mut().chain([&mut change.position]).for_each(|position| name(&mut position.file));
         }
-        let folder = self.folder.path().to_string_lossy();
+        let folder = format!("{}/", shown(self.folder.path()));
+        let native_folder = folder.replace('/', std::path::MAIN_SEPARATOR_STR);
         let reasons = review.mistakes.iter_mut().map(|mistake| &mut mistake.message);
         let texts =
             review.doubts.iter_mut().chain(reasons).chain(review.targets.iter_mut().map(|own| &mut own.description));
-        texts.for_each(|text| *text = Syntax::HOST.without_folder(text, &folder));
+        for text in texts {
+            *text = text.replace(&folder, "").replace(&native_folder, "");
+        }
         review.notes.push(format!("The old version is commit {}.", &self.commit[..self.commit.len().min(12)]));
     }
 }

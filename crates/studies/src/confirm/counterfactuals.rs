@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::diagnosis::triggers::incident_overlap::{self, Extent};
 use gameday_analysis::metrics::Replication;
-use gameday_analysis::metrics::triggers::incident_overlap::{self, Extent};
-use gameday_analysis::run::replay;
+use gameday_analysis::simulation::replay;
 use gameday_loader::inputs::Inputs;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::Scenario;

@@ -4,9 +4,9 @@
 //! Nothing is deleted from the scenario: a removed event gets a schedule that never fires. Names, indices, references
 //! and random streams therefore stay as they are.
 
+use gameday_analysis::diagnosis::triggers::surges::{self, Surge};
+use gameday_analysis::diagnosis::triggers::{injection_event, pushes_event, release_event};
 use gameday_analysis::metrics::Replication;
-use gameday_analysis::metrics::triggers::surges::{self, Surge};
-use gameday_analysis::metrics::triggers::{injection_event, pushes_event, release_event};
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::{Scenario, Version};
 use models::chaos::{Named, Schedule, Times, Trigger};

@@ -17,7 +17,7 @@ mod trial;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gameday_analysis::assessment::{Assessment, UNSCORED};
-use gameday_analysis::run::observe;
+use gameday_analysis::simulation::observe;
 use gameday_loader::Loaded;
 use gameday_loader::schema::During;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};

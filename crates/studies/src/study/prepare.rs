@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gameday_analysis::Template;
 use gameday_analysis::metrics::catalogue;
-use gameday_analysis::{Template, run};
 use gameday_loader::Loaded;
 use gameday_loader::layout::Layout;
 use gameday_loader::schema::{During, LIMIT_DEFAULT, Scenario};
@@ -251,7 +251,7 @@ impl Request {
             Some(WarmUp::Auto) => {
                 let cut = |point: usize| {
                     let Loaded { scenario, inputs, .. } = &*configurations.get(point);
-                    mser(&run::requests_in_system(scenario, inputs, stops.runs))
+                    mser(&gameday_analysis::simulation::requests_in_system(scenario, inputs, stops.runs))
                         .map(|steps| scenario.step() * steps as u64)
                 };
                 // Discard the results after a stop request, because an interrupted run would give the wrong warm-up.

@@ -210,7 +210,7 @@ fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [F
     let observe = |scenario: &Scenario| {
         // Stop hashing 1 ms before the event, because its recorded time is rounded to milliseconds.
         let fingerprint = Fingerprint { until: event.at_s - 1e-3, ..Fingerprint::default() };
-        gameday_analysis::run::observe(scenario, &loaded.inputs, fingerprint, &AtomicBool::new(false)).unwrap()
+        gameday_analysis::simulation::observe(scenario, &loaded.inputs, fingerprint, &AtomicBool::new(false)).unwrap()
     };
     let [with, without] = [&loaded.scenario, &changed].map(observe);
     assert_ne!(with.events, Digest::default());

@@ -23,6 +23,10 @@ use crate::{FileReport, ReadOptions, Telemetry, logs, metrics};
 
 const GZIP: &[u8] = &[0x1f, 0x8b];
 const BOM: &[u8] = "\u{feff}".as_bytes();
+/// The number of bytes at the start of a file in which the header of a CSV export must be.
+const EXPORT_START: usize = 1 << 16;
+/// The maximum size of a CSV export, in bytes.
+const EXPORT_MAX: usize = 256 << 20;
 
 pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
     if start.starts_with(GZIP) {
@@ -38,7 +42,7 @@ pub(crate) fn is_telemetry(file: &str, start: &[u8]) -> bool {
     // Strip the number or date that log rotation appends, so that the real file extension can be checked.
     let file = file.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.' || letter == '-');
     [".log", ".jsonl", ".ndjson"].iter().any(|ending| file.ends_with(ending))
-        || text.lines().next().is_some_and(|line| metrics::is_csv_header(line.trim()))
+        || metrics::export_header(text).is_some()
         || text.lines().filter(|line| !line.starts_with('#')).take(20).any(is_line)
         || text.lines().skip(1).take(1).any(|line| json_recognition::has_trace_key(line.as_bytes()))
 }
@@ -95,6 +99,8 @@ struct File<'a> {
 
 impl File<'_> {
     fn read(mut self) -> Result<FileReport, ReadError> {
+        self.export();
+
         let mut first = None;
         while self.records.error.is_none() && self.stream.peek().is_some() {
             if self.stream.ahead(BOM.len()) == BOM {
@@ -133,6 +139,37 @@ impl File<'_> {
             Some(message) => ReadError::Unsupported { file, message },
             None => ReadError::UnknownFormat { file, line, found },
         })
+    }
+
+    /// Consumes the whole file if it is a CSV export.
+    fn export(&mut self) {
+        let start = self.stream.ahead(EXPORT_START);
+        let text = String::from_utf8_lossy(start).replace('\r', "\n");
+        if starts_json(start) || metrics::export_header(text.trim_start_matches(['\n', '\u{feff}'])).is_none() {
+            return;
+        }
+
+        let mut bytes = self.stream.ahead(EXPORT_MAX + 1).to_vec();
+        self.stream.advance(bytes.len());
+        let file = self.name.to_owned();
+        if bytes.len() > EXPORT_MAX {
+            let message = format!("the export exceeds the limit of {} MiB; export a shorter period", EXPORT_MAX >> 20);
+            self.records.error = Some(ReadError::Unsupported { file, message });
+            return;
+        }
+        // The last line of a truncated file may end in the middle of a number.
+        if self.stream.is_truncated() {
+            bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+        }
+
+        match gameday_files::text::decode(bytes) {
+            Ok(text) => {
+                if let Some(header) = metrics::export_header(&text) {
+                    self.records.export(&text, &header);
+                }
+            }
+            Err(error) => self.records.error = Some(ReadError::Io { file, error }),
+        }
     }
 
     fn text(&mut self, line: u64) {

@@ -1,5 +1,6 @@
 //! Passes the records of one file to the readers, and counts them.
 
+use gameday_files::csv::Header;
 use serde_json::Value;
 
 use crate::error::ReadError;
@@ -24,8 +25,6 @@ pub(super) struct Records<'a> {
     is_iis: bool,
     has_started_logs: bool,
     has_started_metrics: bool,
-    /// Whether the file is a CSV export; `None` before its first line.
-    is_csv: Option<bool>,
 }
 
 impl<'a> Records<'a> {
@@ -44,7 +43,6 @@ impl<'a> Records<'a> {
             is_iis: false,
             has_started_logs: false,
             has_started_metrics: false,
-            is_csv: None,
         }
     }
 
@@ -84,10 +82,19 @@ impl<'a> Records<'a> {
         }
     }
 
+    /// Reads a whole CSV export that has this `header`.
+    pub(super) fn export(&mut self, text: &str, header: &Header) {
+        let mut rows = Vec::new();
+        self.metrics().export(text, header, &mut |line, is_valid| rows.push((line, is_valid)));
+        for (line, is_valid) in rows {
+            if !self.count(is_valid, "samples") {
+                self.broken(line);
+            }
+        }
+    }
+
     /// Reads a line of text, and returns whether it was recognised.
     pub(super) fn line(&mut self, text: &str) -> bool {
-        let is_first = self.is_csv.is_none();
-        let is_csv = *self.is_csv.get_or_insert_with(|| metrics::is_csv_header(text));
         self.is_iis |= text.starts_with("#Software: Microsoft");
         if let Some(fields) = text.strip_prefix("#Fields:").filter(|_| self.options.log_format.is_none())
             && !(self.is_iis && self.logs().set_fields(fields))
@@ -95,13 +102,12 @@ impl<'a> Records<'a> {
             let message = "a W3C log must be from IIS, with the fields date, time, cs-uri-stem and sc-status";
             self.unsupported = Some(message.to_owned());
         }
-        if text.starts_with('#') || (is_csv && is_first) {
+        if text.starts_with('#') {
             self.metrics().line(text);
             return true;
         }
         // Try the parser that accepted the previous line first, so that most lines are parsed only once.
         match self.report.what {
-            _ if is_csv => self.sample(text),
             "requests" => self.entry(text) || (metrics::is_line(text) && self.sample(text)),
             "samples" => self.sample(text) || (logs::is_line(text) && self.entry(text)),
             _ if self.options.log_format.is_some() => self.entry(text) || (metrics::is_line(text) && self.sample(text)),

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::io::BufRead;
 
-use csv::{ByteRecord, Reader, ReaderBuilder};
+use gameday_files::csv::{self, ByteRecord, Header, Reader, StringRecord};
+use gameday_files::dates;
 use gameday_files::numbers::{self, Decimal, NotNumber};
-use gameday_files::{CSV_DELIMITERS, dates};
 
 use super::Malformed;
 
@@ -18,8 +18,6 @@ const TOOLS: [(Tool, &[&str]); 3] = [
 /// The columns that show the decimal separator of a file.
 const NUMERIC: [&str; 6] =
     ["timestamp", "elapsed", "metric_value", "Requests/s", "Average Response Time", "Total Average Response Time"];
-/// The most lines before the header, such as a title or Excel's `sep=,`.
-const TITLE_LINES_MAX: usize = 10;
 /// A smaller number is not a Unix time. It may be a spreadsheet's count of days.
 const UNIX_TIME_MIN: f64 = 1e8;
 
@@ -34,7 +32,7 @@ pub(super) enum Tool {
 #[derive(Clone, Copy)]
 pub(super) struct Layout {
     pub(super) tool: Tool,
-    title_lines: usize,
+    title_lines: u64,
     delimiter: u8,
     /// `None` if some numbers have a decimal point and others a decimal comma.
     decimal: Option<Decimal>,
@@ -43,21 +41,22 @@ pub(super) struct Layout {
 impl Layout {
     /// The layout of a file that begins with `start`. `None` if it has no known header.
     pub(super) fn of(start: &str) -> Option<Layout> {
-        let mut lines = start.lines().take(TITLE_LINES_MAX + 1).enumerate();
-        let (title_lines, header, tool) = lines.find_map(|(index, line)| Some((index, line, tool_of(line)?)))?;
-        let occurrences = |delimiter: &u8| header.bytes().filter(|byte| byte == delimiter).count();
-        let delimiter = CSV_DELIMITERS.into_iter().max_by_key(occurrences)?;
-
+        let header = Header::find(start, &|row| tool_of(row).is_some())?;
         // The last line may be cut off within a number.
-        let lines = start.split_inclusive('\n').skip(title_lines);
-        let table = String::from_iter(lines.filter(|line| line.ends_with('\n')));
-        Some(Layout { tool, title_lines, delimiter, decimal: decimal_of(&table, delimiter) })
+        let whole_lines = &start[..start.rfind('\n').unwrap_or(0)];
+        Some(Layout {
+            tool: tool_of(&header.names)?,
+            title_lines: header.line - 1,
+            delimiter: header.delimiter,
+            decimal: decimal_of(whole_lines, &header),
+        })
     }
 }
 
-fn tool_of(header: &str) -> Option<Tool> {
-    let cells = || header.split(CSV_DELIMITERS.map(char::from)).map(|cell| cell.trim_matches([' ', '"', '\u{feff}']));
-    let has = |name: &&str| cells().any(|cell| cell.eq_ignore_ascii_case(name));
+/// The tool that writes this `header`, even if a spreadsheet has merged its cells into one.
+fn tool_of(header: &StringRecord) -> Option<Tool> {
+    let cells = || header.iter().flat_map(|cell| cell.split(csv::DELIMITERS.map(char::from)));
+    let has = |name: &&str| cells().any(|cell| cell.trim_matches([' ', '"']).eq_ignore_ascii_case(name));
     let (tool, _) = TOOLS.iter().find(|(_, names)| names.iter().all(has))?;
     Some(*tool)
 }
@@ -70,20 +69,19 @@ fn heading(text: &str) -> String {
     }
 }
 
-fn decimal_of(table: &str, delimiter: u8) -> Option<Decimal> {
-    let mut reader = ReaderBuilder::new().delimiter(delimiter).flexible(true).from_reader(table.as_bytes());
+fn decimal_of(text: &str, header: &Header) -> Option<Decimal> {
     let is_numeric = |name: &str| NUMERIC.iter().any(|numeric| numeric.eq_ignore_ascii_case(name.trim()));
-    let columns = Vec::from_iter(reader.headers().into_iter().flatten().map(is_numeric));
+    let columns = Vec::from_iter(header.names.iter().map(is_numeric));
 
     let mut shown = Vec::new();
-    for record in reader.records().flatten() {
+    for record in header.rows(text.as_bytes()).records().flatten() {
         let cells = record.iter().zip(&columns).filter(|(_, is_numeric)| **is_numeric);
         shown.extend(cells.filter_map(|(cell, _)| Decimal::shown_by(cell.trim())));
     }
     shown.dedup();
 
     match shown[..] {
-        [] if delimiter == b',' => Some(Decimal::Point),
+        [] if header.delimiter == b',' => Some(Decimal::Point),
         [] => Some(Decimal::Unknown),
         [decimal] => Some(decimal),
         _ => None,
@@ -123,8 +121,9 @@ impl<'a> Table<'a> {
             input.skip_until(b'\n').map_err(|error| error.to_string())?;
         }
 
-        let mut reader = ReaderBuilder::new().delimiter(layout.delimiter).flexible(true).from_reader(input);
-        let header = reader.byte_headers().map_err(|error| error.to_string())?.clone();
+        let mut reader = csv::reader(input, layout.delimiter);
+        let mut header = ByteRecord::new();
+        reader.read_byte_record(&mut header).map_err(|error| error.to_string())?;
         if header.len() == 1 {
             return Err("its columns are merged into one, as when a spreadsheet expects another separator; use the \
                         file that the tool wrote"
@@ -132,7 +131,7 @@ impl<'a> Table<'a> {
         }
 
         let headings = header.iter().map(|name| heading(&text(name))).collect();
-        let title_lines = layout.title_lines as u64;
+        let title_lines = layout.title_lines;
         Ok(Table { reader, title_lines, delimiter: layout.delimiter, decimal, header, headings, malformed })
     }
 
@@ -144,7 +143,7 @@ impl<'a> Table<'a> {
     pub(super) fn for_each(mut self, read: &mut dyn FnMut(&Row<'_>) -> Result<(), Problem>) -> Result<(), String> {
         let mut cells = ByteRecord::new();
         while self.reader.read_byte_record(&mut cells).map_err(|error| error.to_string())? {
-            if cells == self.header || cells.iter().all(|cell| cell.trim_ascii().is_empty()) {
+            if cells == self.header || cells.iter().all(|cell| cell.is_empty()) {
                 continue;
             }
 

@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gameday_files::CSV_DELIMITERS;
+use gameday_files::csv::{self, Header, StringRecord};
+use gameday_files::numbers::{self, Decimal};
 
 use super::classify::{self, Class, Unused};
 use super::interval_amounts::Series;
@@ -16,18 +17,32 @@ use super::{File, exposition};
 
 /// Column headings that identify a CSV file as an access log rather than a Grafana export.
 const LOG_COLUMNS: &str = "method path url uri status line message msg level request";
+/// A row with a time must be among this many after a header that has a title above it.
+const ROWS_BEFORE_TIME_MAX: usize = 3;
 
-/// Whether a line is the header of an export, or the `sep=,` that precedes it in an export for Excel.
-pub(crate) fn is_csv_header(text: &str) -> bool {
-    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-    Table::new(text).is_some()
-        || text.strip_prefix("sep=").is_some_and(|rest| matches!(rest, "," | ";" | "\t" | "|" | ""))
+/// The header of the export that begins with `start`. `None` if it is not one.
+pub(crate) fn export_header(start: &str) -> Option<Header> {
+    let is_header = |row: &StringRecord| {
+        let is_log = row.iter().any(|heading| is_in(LOG_COLUMNS, &heading.to_lowercase()));
+        time_column(row).is_some() && csv::filled(row) > 1 && !is_log
+    };
+    let header = Header::find(start, &is_header)?;
+
+    // Further down, the word can also be part of a log, so a time must follow it.
+    let mut rows = header.rows(start.as_bytes()).into_records().map_while(Result::ok).filter(|row| !csv::is_blank(row));
+    let time = time_column(&header.names)?;
+    let has_time = |row: StringRecord| row.get(time).is_some_and(|cell| RowTimes::default().add(cell).is_some());
+    (header.line == 1 || rows.by_ref().take(ROWS_BEFORE_TIME_MAX).any(has_time)).then_some(header)
+}
+
+fn time_column(header: &StringRecord) -> Option<usize> {
+    header.iter().position(|heading| heading.eq_ignore_ascii_case("time"))
 }
 
 /// The columns of an export.
 #[derive(Debug)]
 pub(super) struct Table {
-    separator: char,
+    decimal: Decimal,
     /// The index of the `Time` column.
     time: usize,
     /// The column headings other than `Time`. `None` for Grafana's older layout, `Series;Time;Value`.
@@ -41,6 +56,8 @@ struct Column {
     /// Each value with the index of its row.
     values: Vec<(usize, f64)>,
     unit: Unit,
+    /// The lines of the cells that hold text.
+    lines_with_text: Vec<u64>,
 }
 
 /// The unit of a formatted value.
@@ -54,50 +71,59 @@ enum Unit {
 }
 
 impl Table {
-    /// Creates an empty table from a header line. `None` if the line is not the header of a Grafana export.
-    pub(super) fn new(header: &str) -> Option<Self> {
-        CSV_DELIMITERS.map(char::from).into_iter().find_map(|separator| {
-            let mut fields = fields(header, separator);
-            // Some exports end every line with a separator.
-            while fields.pop_if(|field| field.is_empty()).is_some() {}
-            let lower: Vec<String> = fields.iter().map(|field| field.to_lowercase()).collect();
-            let time = lower.iter().position(|heading| heading == "time")?;
-            fields.remove(time);
-            let is_valid = !fields.is_empty() && !lower.iter().any(|heading| is_in(LOG_COLUMNS, heading));
-            let headings = (lower != ["series", "time", "value"]).then_some(fields);
-            is_valid.then(|| Self { separator, time, headings, columns: BTreeMap::new(), times: RowTimes::default() })
-        })
+    /// Reads the export `text`, which has this `header`. Calls `on_row` with each line and whether it is valid.
+    pub(super) fn read(text: &str, header: &Header, on_row: &mut dyn FnMut(u64, bool)) -> Table {
+        let rows = || header.rows(text.as_bytes()).into_records().flatten().filter(|row| !csv::is_blank(row));
+        let time = time_column(&header.names).expect("an export has a time");
+        let is_long = header.names.iter().map(str::to_lowercase).eq(["series", "time", "value"]);
+        let headings = (!is_long).then(|| without(&header.names, time).into_iter().map(str::to_owned).collect());
+
+        let shown =
+            |row: StringRecord| without(&row, time).into_iter().skip(usize::from(is_long)).find_map(Decimal::shown_by);
+        let usual = if header.delimiter == b';' && rows().any(|row| row.as_slice().contains(',')) {
+            Decimal::Comma
+        } else {
+            Decimal::Point
+        };
+        let decimal = rows().find_map(shown).unwrap_or(usual);
+
+        let mut table = Table { decimal, time, headings, columns: BTreeMap::new(), times: RowTimes::default() };
+        for row in rows() {
+            let line = csv::line_of(&row, text.as_bytes());
+            on_row(line, table.add(&row, line));
+        }
+        table
     }
 
-    /// Reads a row and returns whether it is valid: it needs a time, and either a number or only empty cells.
-    pub(super) fn row(&mut self, text: &str) -> bool {
-        let mut fields = fields(text, self.separator);
-        if self.time >= fields.len() {
-            return false;
-        }
-        let time = fields.remove(self.time);
+    /// Adds a row and returns whether it is valid: it needs a time, and either a number or only empty cells.
+    fn add(&mut self, row: &StringRecord, line: u64) -> bool {
+        let Some(time) = row.get(self.time) else { return false };
+        let mut cells = without(row, self.time);
         let columns = self.headings.as_ref().map_or(2, Vec::len);
-        while fields.len() > columns && fields.pop_if(|field| field.is_empty()).is_some() {}
-        let (headings, cells) = match (&self.headings, &fields[..]) {
-            (Some(headings), cells) if cells.len() <= headings.len() => (&headings[..], cells),
-            (None, [heading, cell]) => (std::slice::from_ref(heading), std::slice::from_ref(cell)),
+        while cells.len() > columns && cells.pop_if(|cell| cell.is_empty()).is_some() {}
+        let named = match (&self.headings, &cells[..]) {
+            (Some(headings), cells) if cells.len() <= headings.len() => {
+                Vec::from_iter(headings.iter().cloned().zip(cells.iter().copied()))
+            }
+            (None, [heading, cell]) => vec![((*heading).to_owned(), *cell)],
             _ => return false,
         };
-        let Some(row) = self.times.add(&time) else { return false };
-        let mut has_number = false;
-        let mut is_empty = true;
-        for (index, (heading, cell)) in headings.iter().zip(cells).enumerate() {
-            let column = self.columns.entry((heading.clone(), index)).or_default();
-            match value(cell, self.separator) {
-                Some((value, unit)) => {
-                    has_number = true;
-                    column.values.push((row, value));
-                    column.unit = if unit == Unit::Plain { column.unit } else { unit };
-                }
-                None => is_empty &= cell.is_empty() || is_in("null undefined NaN -", cell),
+        let Some(row) = self.times.add(time) else { return false };
+
+        let has_number = named.iter().any(|(_, cell)| value(cell, self.decimal).is_some());
+        let mut has_text = false;
+        for (index, (heading, cell)) in named.into_iter().enumerate() {
+            let column = self.columns.entry((heading, index)).or_default();
+            if let Some((value, unit)) = value(cell, self.decimal) {
+                column.values.push((row, value));
+                column.unit = if unit == Unit::Plain { column.unit } else { unit };
+            } else if !cell.is_empty() && !is_in("null undefined NaN -", cell) {
+                has_text = true;
+                // A row without any number is reported as a whole.
+                column.lines_with_text.extend(has_number.then_some(line));
             }
         }
-        has_number || is_empty
+        has_number || !has_text
     }
 
     /// Moves the columns into the file's store.
@@ -108,6 +134,13 @@ impl Table {
         let mut seen = BTreeSet::new();
         for ((heading, index), column) in self.columns {
             let shown = format!("{heading} in {}", file.name);
+            if let Some(first) = column.lines_with_text.first().filter(|_| !column.values.is_empty()) {
+                let count = column.lines_with_text.len();
+                warnings.insert(format!(
+                    "the column {shown} has text instead of a number in {count} of its rows, first in line {first}; \
+                     those cells were left out"
+                ));
+            }
             let (name, mut labels) = parse_heading(&heading);
             if !seen.insert(heading) {
                 labels.set("__column__", &index.to_string());
@@ -181,37 +214,17 @@ fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
     Some(class)
 }
 
-/// Splits a row. A quote inside a quoted field is doubled.
-fn fields(row: &str, separator: char) -> Vec<String> {
-    let mut fields = Vec::new();
-    let mut field = String::new();
-    let mut is_quoted = false;
-    let mut characters = row.chars().peekable();
-    while let Some(c) = characters.next() {
-        match c {
-            '"' if is_quoted && characters.next_if_eq(&'"').is_some() => field.push('"'),
-            '"' if is_quoted || field.trim().is_empty() => is_quoted = !is_quoted,
-            _ if c == separator && !is_quoted => fields.push(std::mem::take(&mut field).trim().to_owned()),
-            _ => field.push(c),
-        }
-    }
-    fields.push(field.trim().to_owned());
-    fields
+/// The cells of `row`, apart from that in the column `time`.
+fn without(row: &StringRecord, time: usize) -> Vec<&str> {
+    row.iter().enumerate().filter(|(index, _)| *index != time).map(|(_, cell)| cell).collect()
 }
 
 /// Reads a value that may be formatted, such as `1.2K req/s` or `35 ms`, in requests per second or in seconds.
-fn value(cell: &str, separator: char) -> Option<(f64, Unit)> {
-    if let Ok(value) = cell.parse() {
+fn value(cell: &str, decimal: Decimal) -> Option<(f64, Unit)> {
+    if let Some(value) = cell.parse().ok().filter(|_| decimal == Decimal::Point) {
         return Some((value, Unit::Plain));
     }
-    let (digits, unit) =
-        cell.split_at(cell.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ',').unwrap_or(cell.len()));
-    // Treat the last comma as a decimal mark if no point follows it and it is not a thousands separator, as in
-    // `1.234,5`.
-    let is_decimal =
-        digits.rsplit_once(',').is_some_and(|(_, end)| !end.contains('.') && (separator == ';' || end.len() != 3));
-    let digits = if is_decimal { digits.replace('.', "").replace(',', ".") } else { digits.replace(',', "") };
-    let value: f64 = digits.parse().ok()?;
+    let (value, unit) = numbers::number(cell, decimal).ok()?;
     let unit = unit.trim().replace(['µ', 'μ'], "u");
     if let Some(seconds) = classify::unit_of(&unit).or(is_in("min mins", &unit).then_some(60.0)) {
         return Some((value * seconds, Unit::Seconds));

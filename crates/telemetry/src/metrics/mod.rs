@@ -30,9 +30,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use classify::Unused;
-pub(crate) use csv::is_csv_header;
+pub(crate) use csv::export_header;
 pub(crate) use exposition::is_line;
 use family_selection::Choice;
+use gameday_files::csv::Header;
 use interval_amounts::Series;
 use known_families::{Origin, Role};
 use store::{Name, Store};
@@ -65,7 +66,6 @@ struct File {
     /// The families that a `# TYPE` line declares as gauges.
     gauges: BTreeSet<String>,
     table: Option<csv::Table>,
-    has_separator_line: bool,
     is_reply: bool,
     /// Whether the current reply has a series.
     has_series: bool,
@@ -172,13 +172,14 @@ impl Metrics {
         self.file = File { name: file.to_owned(), stem, ..File::default() };
     }
 
-    /// Reads a line of an exposition format or a CSV export, and returns whether it has a sample.
+    /// Reads a whole CSV export that has this `header`. Calls `on_row` with each line and whether it is valid.
+    pub(crate) fn export(&mut self, text: &str, header: &Header, on_row: &mut dyn FnMut(u64, bool)) {
+        self.file.table = Some(csv::Table::read(text, header, on_row));
+    }
+
+    /// Reads a line of an exposition format, and returns whether it has a sample.
     pub(crate) fn line(&mut self, text: &str) -> bool {
         let file = &mut self.file;
-        let text = text.trim_start_matches('\u{feff}');
-        if let Some(table) = &mut file.table {
-            return table.row(text);
-        }
         if text.trim_start().starts_with('#') {
             file.is_open_metrics |= text.trim() == "# EOF" || text.starts_with("# UNIT ");
             if let Some((name, "gauge" | "gaugehistogram")) = exposition::type_of(text) {
@@ -187,10 +188,7 @@ impl Metrics {
             return false;
         }
         let Some(exposition::Sample { name, mut labels, value, timestamp }) = exposition::sample(text) else {
-            // Accept a CSV header that follows Excel's `sep=,` line, so that it is not counted as a broken line.
-            let follows_separator = std::mem::replace(&mut file.has_separator_line, text.starts_with("sep="));
-            file.table = csv::Table::new(text);
-            return follows_separator && file.table.is_some();
+            return false;
         };
         let Some(class) = file.store.classify(Name::Metric(&name), &mut labels, false) else { return true };
         let is_gauge = file.gauges.contains(&name) || file.gauges.contains(classify::family_of(&name));

@@ -14,7 +14,8 @@ use sim_core::results::{DegradedPeriod, Verdict};
 use sim_core::stats::mean;
 
 use super::{ALERT, DELAY, FIRED, FIRING_TIME, MESSAGES, PAGER, firing_time, paging, production_differences};
-use crate::metrics::{Replication, detect_incidents};
+use crate::incidents::detect_incidents;
+use crate::metrics::Replication;
 
 /// The alerts and incidents of one replication.
 pub(super) type AlertRun<'a> = (&'a Alerting, &'a [DegradedPeriod]);
@@ -43,7 +44,7 @@ struct Firings {
 
 impl AlertSample {
     /// Examines a check on `metric` with the limits `above` and `below`. `None` unless it is an alerting metric.
-    pub(in crate::metrics) fn new(
+    pub(crate) fn new(
         layout: &Layout<'_>,
         replication: &Replication,
         metric: &Metric,

@@ -13,7 +13,7 @@ use sim_core::results::{DegradedPeriod, Verdict};
 use super::check_reliability::AlertRun;
 use super::detections::{Detections, Firing};
 use super::production_differences;
-use crate::metrics::incidents::call_paths::{Graph, Node};
+use crate::incidents::call_paths::{Graph, Node};
 
 /// The Prometheus labels whose value can identify a service, by its job name or its Kubernetes workload name.
 const SERVICE_LABELS: &str = "job service service_name app application deployment statefulset daemonset \

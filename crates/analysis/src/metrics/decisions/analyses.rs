@@ -10,7 +10,7 @@ use sim_core::cause_kind::CauseKind;
 use super::Explained;
 
 /// One explanation for each rollout of the release that was measured.
-pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, release: ReleaseId) -> Vec<Explained> {
+pub(crate) fn explain(layout: &Layout<'_>, measure: &Measure, release: ReleaseId) -> Vec<Explained> {
     let Some(changes) = measure.cluster.decisions.analyses.get(&release) else { return Vec::new() };
     let measurements = Vec::from_iter(changes.0.iter().map(|(_, measurement)| *measurement));
 

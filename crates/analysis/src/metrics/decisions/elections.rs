@@ -11,12 +11,7 @@ use sim_core::cause_kind::CauseKind;
 use super::Explained;
 
 /// One explanation for each period without a leader. A direct change of leader is a period without length.
-pub(in crate::metrics) fn explain(
-    layout: &Layout<'_>,
-    measure: &Measure,
-    id: ConsensusGroupId,
-    end: Time,
-) -> Vec<Explained> {
+pub(crate) fn explain(layout: &Layout<'_>, measure: &Measure, id: ConsensusGroupId, end: Time) -> Vec<Explained> {
     let cluster = &measure.cluster;
     let (Some(leaders), Some(decisions)) = (cluster.leaders.get(&id), cluster.decisions.elections.get(&id)) else {
         return Vec::new();

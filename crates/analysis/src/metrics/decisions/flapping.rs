@@ -12,7 +12,7 @@ use sim_core::{SimDuration, Time};
 
 use super::{Explained, autoscaler, quote_constraint};
 
-pub(in crate::metrics) const KIND: CauseKind = CauseKind::AutoscalerFlapping;
+pub(crate) const KIND: CauseKind = CauseKind::AutoscalerFlapping;
 
 /// A scale-out undoes a scale-in if it follows within this time.
 const UNDONE_WITHIN: SimDuration = SimDuration::from_secs(900);
@@ -24,12 +24,12 @@ const LOAD_WINDOW: SimDuration = SimDuration::from_secs(60);
 const STEADY: f64 = 1.2;
 
 /// The changes of a replica set's size that its autoscaler made.
-pub(in crate::metrics) fn scalings(measure: &Measure, set: ReplicaSetId) -> Vec<(Time, Scaling)> {
+pub(crate) fn scalings(measure: &Measure, set: ReplicaSetId) -> Vec<(Time, Scaling)> {
     measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.replica_set == set).copied().collect()
 }
 
 /// One explanation for each period in which the autoscaler flaps.
-pub(in crate::metrics) fn explain(layout: &Layout<'_>, measure: &Measure, set: ReplicaSetId) -> Vec<Explained> {
+pub(crate) fn explain(layout: &Layout<'_>, measure: &Measure, set: ReplicaSetId) -> Vec<Explained> {
     let pods = &layout.pods[usize::from(set.0)];
     let meter = &measure.services[usize::from(pods.service.0)];
     let settings = autoscaler(layout, set);

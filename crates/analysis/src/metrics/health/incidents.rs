@@ -12,9 +12,9 @@ use sim_core::logs::Health;
 use sim_core::results::DegradedPeriod;
 
 use super::{Track, mark_bad};
+use crate::incidents::requests::elevated_rates::Count;
+use crate::incidents::{component_signals, detect_incidents};
 use crate::metrics::Replication;
-use crate::metrics::incidents::requests::elevated_rates::Count;
-use crate::metrics::incidents::{component_signals, detect_incidents};
 
 /// The incidents of a replication, worst first.
 pub(super) struct Incidents<'a> {

@@ -95,7 +95,7 @@ impl Observer<World> for Blame {
 fn plain(loaded: &Loaded) -> (Interval, Option<&'static str>) {
     let runs = Vec::from_iter((0..RUNS).map(|index| {
         let scenario = Scenario { seed: RUNS * loaded.scenario.seed + index, ..loaded.scenario.clone() };
-        gameday_analysis::run::observe(&scenario, &loaded.inputs, Blame::default(), &Default::default()).unwrap()
+        gameday_analysis::simulation::observe(&scenario, &loaded.inputs, Blame::default(), &Default::default()).unwrap()
     }));
     let interval = |value: &dyn Fn(&Blame) -> f64| Interval::of(&Vec::from_iter(runs.iter().map(value)), 0.95).unwrap();
 

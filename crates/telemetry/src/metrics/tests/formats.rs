@@ -1,4 +1,4 @@
-use super::super::{is_csv_header, is_line};
+use super::super::{export_header, is_line};
 use super::*;
 
 #[test]
@@ -78,6 +78,8 @@ fn grafana_exports_give_a_rate_over_time() {
         "\u{feff}Time;Value\r\n2026-01-05 10:00:00;20\r\n2026-01-05 10:00:15;21,5\r\n2026-01-05 10:00:30;1.200,0\r\n",
         "Time\tshop\n1767607230000\t1.20K req/s\n1767607215000\t21.5 req/s\n1767607200000\t20 req/s",
         "sep=,\nTime,\"{job=\"\"shop\"\", a=\"\"b\"\"}\"\n1767607200,20\n1767607215,21.5\n1767607230,\"1,200\"",
+        "Traffic of the shop\nExported by,Grafana\n\nTime,requests\n1767607200,20\n1767607215,21.5\n1767607230,1200",
+        "Time;requests\n1767607200;20\n1767607215;21,5\n1767607230;1.200",
         "Time,requests,\n1767607200,20,\n1767607215,21.5,\n1767607230,1200,",
         "Time,requests\n1767607200,20,\n1767607215,21.5,,\n1767607230,1200,",
         "Series,Time,Value,\nshop,1767607200,20,\nshop,1767607215,21.5,\nshop,1767607230,1200,",
@@ -86,12 +88,21 @@ fn grafana_exports_give_a_rate_over_time() {
          shop;2026-01-05T10:00:30Z;1200",
     ];
     for export in exports {
-        assert!(export.lines().next().is_some_and(is_csv_header), "{export}");
         let row = only(&text(&[("grafana.csv", export)]));
         let found: Vec<_> = row.arrivals.iter().map(|it| (it.start, it.count / it.length)).collect();
         assert_eq!(found, [(1_767_607_200.0, 21.5), (1_767_607_215.0, 1_200.0)], "{export}");
     }
-    ["t_s;requests", "time,method,path,status", "Time"].iter().for_each(|line| assert!(!is_csv_header(line)));
+    for other in ["t_s;requests", "time,method,path,status", "Time", "started\nout of, time, again\nstopped"] {
+        assert!(export_header(other).is_none(), "{other}");
+    }
+}
+
+#[test]
+fn text_among_the_numbers_of_an_export_is_reported() {
+    let export = "Time,shop,cart,Remarks\n1767607200,20,5,calm\n1767607215,#REF!,5,\n1767607230,20,5,sale";
+    let notes = text(&[("grafana.csv", export)]).notes(&resolve);
+    let about_text = Vec::from_iter(notes.iter().filter(|note| note.contains("text instead of a number")));
+    assert!(matches!(about_text[..], [note] if note.contains("shop in") && note.contains("line 3")), "{notes:?}");
 }
 
 #[test]

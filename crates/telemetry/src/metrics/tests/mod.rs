@@ -84,7 +84,11 @@ fn text(files: &[(&str, &str)]) -> Metrics {
     let mut metrics = Metrics::default();
     for (name, text) in files {
         metrics.start_file(name);
-        text.lines().for_each(|line| _ = metrics.line(line));
+        let text = gameday_files::text::decode(text.as_bytes().to_vec()).expect("the test has text");
+        match super::export_header(&text) {
+            Some(header) => metrics.export(&text, &header, &mut |_, _| {}),
+            None => text.lines().for_each(|line| _ = metrics.line(line)),
+        }
         metrics.finish_file();
     }
     metrics
