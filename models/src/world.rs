@@ -96,7 +96,6 @@ pub(crate) enum Transit {
 }
 
 /// The complete state of a simulated system. A clone continues exactly as the original would.
-#[derive(Clone)]
 pub struct World {
     pub(crate) network: Network,
     pub(crate) requests: Requests,
@@ -115,6 +114,27 @@ pub struct World {
     pub(crate) effects: Option<Sender<Effect>>,
     /// Whether requests may take the fast path of `requests/task/fast_path.rs`.
     pub(crate) fast_path: bool,
+}
+
+/// A derived `clone` is inline, so every crate that calls it would compile it again, with that of every part.
+impl Clone for World {
+    fn clone(&self) -> World {
+        World {
+            network: self.network.clone(),
+            requests: self.requests.clone(),
+            servers: self.servers.clone(),
+            cluster: self.cluster.clone(),
+            components: self.components.clone(),
+            chaos: self.chaos.clone(),
+            pipelines: self.pipelines.clone(),
+            agenda: self.agenda.clone(),
+            nested_starts: self.nested_starts,
+            transits: self.transits.clone(),
+            sample_every: self.sample_every,
+            effects: self.effects.clone(),
+            fast_path: self.fast_path,
+        }
+    }
 }
 
 impl World {

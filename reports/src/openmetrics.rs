@@ -25,7 +25,7 @@ pub fn over_time(results: &Results, counters: &[Counters]) -> String {
 /// A series that simulated monitoring has scraped: its metric, its labels, and the time and value of each sample.
 pub type Scraped<'a> = (&'a str, &'a [(String, String)], &'a [(f64, f64)]);
 
-/// Writes all samples like [`over_time_with`], for a run that begins at the Unix time `start_s`.
+/// Writes all samples like [`over_time`], for a run that begins at the Unix time `start_s`.
 pub fn over_time_from(start_s: f64, results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
     let Page { mut text, families, .. } = Page::new(results, counters, Some(start_s));
     let own = text.len();

@@ -104,7 +104,7 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
 
 /// Collects the scenario's usual warnings, and adds one if the capacity result extrapolates beyond the calibrated load.
 fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
-    let gameday_loader::Loaded { scenario, inputs, .. } = question.internal_scenario();
+    let gameday_loader::Loaded { scenario, inputs, .. } = question.loaded();
     let found =
         gameday_loader::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
     let mut caveats: Vec<String> = found.map(|caveat| caveat.message).collect();

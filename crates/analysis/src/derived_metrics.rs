@@ -41,7 +41,7 @@ pub fn is_derived(metric: &Metric) -> bool {
 }
 
 /// Whether `metric` is a replica count or replica-hours. For a scenario without a cluster, these come from
-/// [`fixed_replicas`].
+/// `fixed_replicas`.
 pub fn counts_replicas(metric: &Metric) -> bool {
     matches!((metric.kind.as_str(), metric.name.as_str()), ("run" | "service", REPLICAS | metric::REPLICA_HOURS))
 }

@@ -107,7 +107,7 @@ impl Question {
     }
 
     /// The scenario, with the default checks if it has none of its own.
-    pub fn internal_scenario(&self) -> &Loaded {
+    pub fn loaded(&self) -> &Loaded {
         &self.loaded
     }
 }

@@ -1,8 +1,5 @@
 //! Work that can take minutes. The page runs it in a worker of its own, and cancels it by ending that worker.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
 use gameday_analysis::assessment::Schedule;
@@ -10,8 +7,8 @@ use gameday_analysis::{Template, built_in};
 use gameday_answers::study::StudyVerdict;
 use gameday_api::Run;
 use gameday_loader::text::Diagnostics;
-use gameday_studies::driver::{Claim, Driver, MemoryStore, Record, Store};
-use gameday_studies::study::{CellName, Contrast, Finished, Request, Share, StudyAssessment, Work, analyse};
+use gameday_studies::driver::{Driver, MemoryStore};
+use gameday_studies::study::{Contrast, Finished, Request, Share, StudyAssessment, Work, analyse};
 use serde_json::{Value, json};
 
 use crate::progress::PostedProgress;
@@ -56,7 +53,8 @@ pub(crate) fn study(name: &str) -> Result<Value, Diagnostics> {
     let plan = &study.plan;
     // The report shows the time series of the first replication.
     let store = MemoryStore::new(1);
-    let work = Work { plan, driver: Driver::new(&store, &PostedProgress::new(0), stop), share: Share::ALL };
+    let progress = PostedProgress::new(0);
+    let work = Work { plan, driver: Driver::new(&store, &progress, stop), share: Share::ALL };
     let Ok(Finished::Whole(samples)) = work.run_on(&study.configurations) else {
         unreachable!("a study in memory without a stop request always completes");
     };

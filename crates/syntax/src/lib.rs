@@ -3,8 +3,7 @@
 //!
 //! A [`Source`](source::Source) is the text of a file, and its [`Outline`](outline::Outline) gives the position of each
 //! value. [`set`] applies `--set` overrides to the text, and [`tree`] edits and prints it as a whole.
-//! The built-in [`outages`] are in this crate because an outage's
-//! name can be given in place of a file path. [`paths`] handles file paths for all crates.
+//! The built-in [`outages`] are in this crate because an outage's name can be given in place of a file path.
 //!
 //! This crate is internal to gameday. Programs use it through `gameday_loader::text`.
 

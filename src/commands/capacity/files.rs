@@ -26,7 +26,7 @@ pub(super) fn write(
     if args.trials.sharing.is_shared() && folder.has_already(DATA, data) {
         return Ok(());
     }
-    let curve = curve(&question.internal_scenario().scenario, capacity, args.workload.as_deref());
+    let curve = curve(&question.loaded().scenario, capacity, args.workload.as_deref());
     if let Some(plot) = curve.plot() {
         folder.write(&format!("plots/{}.png", plot.name), reports::png(&plot))?;
         folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;

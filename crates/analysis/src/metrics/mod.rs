@@ -106,7 +106,7 @@ pub struct Replication {
     pub telemetry: TelemetryStats,
     /// What the replication cost to simulate and to measure, in steps of [work](sim_core::work).
     pub work: u64,
-    /// The cached result of [`detect_incidents`](crate::incidents::detect_incidents). The other fields must not change once it is set.
+    /// The cached result of [`detect_incidents`]. The other fields must not change once it is set.
     pub incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
 }
 

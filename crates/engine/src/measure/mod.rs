@@ -178,7 +178,7 @@ pub struct ServiceMeter {
     /// The number of attempts in the current sampling interval that got a worker immediately. They are added to `waits`
     /// as zero waits when the interval ends.
     immediate: u64,
-    /// One series per gauge, in the order of [`GAUGES`].
+    /// One series per gauge, in the order of `GAUGES`.
     pub gauges: [Readings; GAUGES.len()],
 }
 

@@ -91,8 +91,8 @@ impl Tally {
     /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
     ///
     /// An unfinished request counts as bad once it has waited longer than the threshold or, without a threshold, if it
-    /// [hangs](Tally::hanging). A request that was still hanging at the end of a check's time window also counts as
-    /// bad. The [unsent](demand) requests count with the outcomes that they would have had.
+    /// hangs. A request that was still hanging at the end of a check's time window also counts as
+    /// bad. The unsent requests count with the outcomes that they would have had.
     pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
             Some(within) => {
@@ -106,7 +106,7 @@ impl Tally {
     }
 
     /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
-    /// counts as bad once it has waited longer than the threshold, or if it [hangs](Tally::hanging).
+    /// counts as bad once it has waited longer than the threshold, or if it hangs.
     pub fn good(&self) -> Option<f64> {
         let all = (self.ended() + self.unsent()) as f64 + self.hanging().max(self.overdue as f64);
         (all > 0.0).then(|| (self.ok() - self.late + self.unsent_good) as f64 / all)

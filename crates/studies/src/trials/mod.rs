@@ -1,6 +1,6 @@
 //! Trials: variants of a scenario, each run and judged as `gameday run --reps N` would.
 //!
-//! All trials have the same seed, so they see the same requests. They are kept in the [store](crate::study::Store) of a
+//! All trials have the same seed, so they see the same requests. They are kept in the [store](crate::driver::Store) of a
 //! study, so the work can be resumed and shared between processes.
 
 pub mod guessed_values;
