@@ -1,4 +1,4 @@
-//! The options that say how simulations are run. They never change a result.
+//! The options that say how simulations are run.
 
 use std::num::NonZeroUsize;
 

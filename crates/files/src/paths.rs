@@ -44,7 +44,18 @@ pub fn resolve(folder: &str, path: &str) -> String {
 ///
 /// If there is no such file.
 pub fn canonical(path: &Path) -> io::Result<PathBuf> {
-    dunce::canonicalize(path)
+    let whole = path.canonicalize()?;
+    Ok(whole.to_str().and_then(without_long_prefix).map_or(whole, PathBuf::from))
+}
+
+/// A canonical path of Windows without its prefix for long paths, which the standard library adds where it is needed.
+/// `None` if it has none. The crate `dunce` would keep the prefix of a network share.
+fn without_long_prefix(path: &str) -> Option<String> {
+    match path.strip_prefix(r"\\?\UNC\") {
+        Some(share) => Some(format!(r"\\{share}")),
+        // A volume without a drive letter has no other name.
+        None => path.strip_prefix(r"\\?\").filter(|rest| rest.get(1..2) == Some(":")).map(str::to_owned),
+    }
 }
 
 /// The canonical path, which identifies a file; `path` itself if there is no such file.
@@ -85,7 +96,7 @@ pub fn is_within(path: &Path, folder: &Path) -> bool {
 
 /// A path as messages and scenarios show it, with forward slashes on every platform.
 pub fn shown(path: &Path) -> String {
-    dunce::simplified(path).to_string_lossy().replace(MAIN_SEPARATOR, "/")
+    path.to_string_lossy().replace(MAIN_SEPARATOR, "/")
 }
 
 /// The path that leads from `folder` to `path`, as it is [`shown`]. Both must be canonical.
@@ -96,10 +107,25 @@ pub fn relative(folder: &Path, path: &Path) -> String {
 
 /// Whether `name` stays in any folder that it is joined to, symbolic links aside.
 pub fn stays_inside(name: &Path) -> bool {
-    name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+    // On Windows, a later name such as `C:` would replace the folder too, if it were joined by itself.
+    let mut parts = name.iter().flat_map(|part| Path::new(part).components());
+    parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
 /// The relative path at which a temporary folder mirrors the absolute `path`.
 pub fn mirrored(path: &Path) -> PathBuf {
     shortened(path).components().filter(|part| matches!(part, Component::Normal(_))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drive_and_a_share_lose_the_prefix_for_long_paths() {
+        assert_eq!(without_long_prefix(r"\\?\C:\shop").unwrap(), r"C:\shop");
+        assert_eq!(without_long_prefix(r"\\?\UNC\server\share\shop").unwrap(), r"\\server\share\shop");
+        assert_eq!(without_long_prefix(r"\\?\Volume{1}\shop"), None);
+        assert_eq!(without_long_prefix("/shop"), None);
+    }
 }

@@ -1,5 +1,5 @@
-//! Runs and caches the replications of every command that needs many, and shares them between processes that
-//! communicate only through a common store.
+//! Runs and caches the replications of every command that reuses them, and shares them between processes that
+//! communicate only through a common store. `run` reuses none, and `availability` stores batches of episodes instead.
 //!
 //! Every process iterates over the same named records, and a record is identical whichever process computes it. If a
 //! record is already stored, the process reads it. If another process has claimed it, the process skips it and waits

@@ -23,6 +23,12 @@ pub struct Properties {
     pub affects_containers: bool,
     /// Whether `new_pods` can extend the fault to the pods that start later.
     pub extends_to_new_pods: bool,
+    /// Whether it reaches the pods that start later even without `new_pods`.
+    pub always_hits_new_pods: bool,
+    /// Whether it takes resources from the node of its target, even if the target is idle.
+    pub stresses_node: bool,
+    /// Whether an autoscaler notices it when it queries the target for a metric. It does not notice a slow source.
+    pub fails_metric_queries: bool,
     /// Set if `lasts` is the time that the target needs to restart. Pods have no default, and others this one.
     pub default_restart: Option<SimDuration>,
     /// Whether it evicts pods, subject to their disruption budgets.
@@ -52,6 +58,9 @@ impl Properties {
             fails_responses: false,
             affects_containers: false,
             extends_to_new_pods: false,
+            always_hits_new_pods: false,
+            stresses_node: false,
+            fails_metric_queries: false,
             default_restart: None,
             evicts_pods: false,
             deletes_pods: false,

@@ -119,8 +119,7 @@ fn file(path: &Path, recordings: &mut Recordings, is_quiet: bool) -> anyhow::Res
     };
     let mut bytes = Vec::new();
     input.by_ref().take(SNIFFED_BYTES).read_to_end(&mut bytes).with_context(unreadable)?;
-    if matches!(bytes[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] | [0, 1..=0x7f, 0, ..])
-    {
+    if gameday_files::text::is_utf16(&bytes) {
         // Convert the whole UTF-16 file to UTF-8 first, because format detection and streaming need UTF-8.
         read_to_end(&mut input, &mut bytes).with_context(unreadable)?;
         bytes = decode(bytes).with_context(unreadable)?.into_bytes();

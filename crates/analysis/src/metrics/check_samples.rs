@@ -205,7 +205,7 @@ fn has_random_errors(scenario: &Scenario) -> bool {
     }
     has_failing_step
         || of_services.chain(of_versions).any(|share| share.fraction() > 0.0)
-        || scenario.injections().any(|spec| ["Errors", "BrownOut"].contains(&spec.kind))
+        || scenario.injections().any(|spec| spec.what.properties().fails_responses)
 }
 
 struct Sampler<'a> {

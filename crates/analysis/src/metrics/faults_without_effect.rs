@@ -20,9 +20,6 @@ use sim_core::results::DegradedPeriod;
 
 use super::Replication;
 
-/// The faults that the query of an autoscaler notices. It does not notice a slow source.
-const FAIL_METRIC_QUERIES: [&str; 7] = ["Latency", "Loss", "Crash", "DeletePods", "Pause", "Errors", "Partition"];
-
 /// One injection of a fault, or one execution of an action.
 struct Firing<'a> {
     begun: Time,
@@ -121,7 +118,9 @@ impl MissDetector<'_> {
                 // if no incident followed. For example, an empty zone or region stays closed to new nodes, and a
                 // brown-out also affects pods that start later.
                 Hits::Zones | Hits::Regions | Hits::Nodes => !self.may_have_harmed(firing),
-                Hits::Pods if self.spec.kind == "BrownOut" || self.affects_new_pods() => !self.may_have_harmed(firing),
+                Hits::Pods if self.spec.what.properties().always_hits_new_pods || self.affects_new_pods() => {
+                    !self.may_have_harmed(firing)
+                }
                 Hits::Pods | Hits::Members | Hits::Seats => true,
             }
     }
@@ -158,11 +157,7 @@ impl MissDetector<'_> {
             (Hits::Named, Named::Emptied(component)) => self.is_idle_component(component),
             _ if target.component.as_deref().is_some_and(|name| self.is_idle_remote(name)) => true,
             // Stress in an idle pod is still taken from its node.
-            (Hits::Pods, _)
-                if matches!(self.spec.kind, "MemoryStress" | "CpuStress") && !layout.scenario.nodes.is_empty() =>
-            {
-                false
-            }
+            (Hits::Pods, _) if self.spec.what.properties().stresses_node && !layout.scenario.nodes.is_empty() => false,
             (Hits::Pods, _) => {
                 !firing.hit.is_empty()
                     && firing.hit.len() == firing.victims as usize
@@ -193,7 +188,7 @@ impl MissDetector<'_> {
         let consumes =
             self.layout.sites.iter().any(|site| site.callee == service && matches!(site.caller, Caller::Component(_)));
         let queries = self.replication.measure.cluster.mechanisms.get(&Mechanism::MetricQuery(service));
-        let queries = queries.filter(|_| FAIL_METRIC_QUERIES.contains(&self.spec.kind));
+        let queries = queries.filter(|_| self.spec.what.properties().fails_metric_queries);
         !consumes
             && !queries.is_some_and(|times| times.iter().any(|at| overlaps(*at)))
             && !meter.calls.steps.iter().any(|step| overlaps(step.end) && step.begun > 0)

@@ -26,6 +26,7 @@ fn a_name_with_a_root_or_a_climb_leaves_its_folder() {
     for name in ["/shop", "a/../../b", ".."] {
         assert!(!stays_inside(Path::new(name)), "{name}");
     }
+    assert_eq!(stays_inside(Path::new("a/C:/b")), !cfg!(windows));
     assert!(stays_inside(Path::new("./base/..web.yaml")));
 }
 

@@ -37,11 +37,6 @@ impl Serialize for FaultDuration {
 
 impl<'de> Deserialize<'de> for FaultDuration {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<FaultDuration, D::Error> {
-        // Programs read the released `Fault` with deserialisers of their own, which leave a bare duration as it is.
-        if crate::text::expands_shorthands() {
-            Distribution::deserialize(deserializer).map(FaultDuration)
-        } else {
-            SimDuration::deserialize(deserializer).map(FaultDuration::from)
-        }
+        Distribution::deserialize(deserializer).map(FaultDuration)
     }
 }

@@ -28,7 +28,6 @@ pub use gameday_syntax::source::{SIZE_MAX, Source};
 pub use gameday_syntax::suggest::Suggestion;
 pub use gameday_syntax::suggest::{closest, did_you_mean};
 pub use gameday_syntax::tree::GUESS;
-pub(crate) use parse::expands_shorthands;
 pub use parse::{deserialize, parse};
 pub(crate) use write::compact;
 pub use write::{inline, write, write_explained};

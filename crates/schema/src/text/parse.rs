@@ -22,13 +22,6 @@ use super::shorthand_expansion::{CONSTANT, Repairs, expects_identifier};
 /// can take several recursive calls: for the value, an option, a variant and its content.
 const RECURSION_MAX: usize = 8 * NESTING_MAX;
 
-thread_local!(static IS_READING: Cell<bool> = const { Cell::new(false) });
-
-/// Whether this module is the one that deserialises on this thread. serde has no other way to pass that to a type.
-pub(crate) fn expands_shorthands() -> bool {
-    IS_READING.get()
-}
-
 /// A deserializer error and its location.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -101,11 +94,7 @@ fn read(typed: Reader<'_>, text: &str) -> Result<(), Failure> {
     };
     let mut reader = Deserializer::from_str_with_options(text, &options).map_err(|error| locate(error, Vec::new()))?;
 
-    let was_reading = IS_READING.replace(true);
-    let result = typed(&mut reader);
-    IS_READING.set(was_reading);
-
-    match result {
+    match typed(&mut reader) {
         Ok(()) => match reader.end() {
             Ok(()) => Ok(()),
             Err(error) => Err(locate(reader.span_error(error), Vec::new())),

@@ -36,13 +36,17 @@ pub(crate) fn export_header(start: &str) -> Option<Header> {
 }
 
 fn time_column(header: &StringRecord) -> Option<usize> {
-    header.iter().position(|heading| heading.eq_ignore_ascii_case("time"))
+    header.iter().position(|heading| unquoted(heading).eq_ignore_ascii_case("time"))
 }
 
 /// The columns of an export.
 #[derive(Debug)]
 pub(super) struct Table {
-    decimal: Decimal,
+    delimiter: u8,
+    /// The decimal separator of the values that show one, if they all agree.
+    decimal: Option<Decimal>,
+    /// The line of the first quoted cell that has several lines.
+    long_quote: Option<u64>,
     /// The index of the `Time` column.
     time: usize,
     /// The column headings other than `Time`. `None` for Grafana's older layout, `Series;Time;Value`.
@@ -78,21 +82,39 @@ impl Table {
         let is_long = header.names.iter().map(str::to_lowercase).eq(["series", "time", "value"]);
         let headings = (!is_long).then(|| without(&header.names, time).into_iter().map(str::to_owned).collect());
 
-        let shown =
-            |row: StringRecord| without(&row, time).into_iter().skip(usize::from(is_long)).find_map(Decimal::shown_by);
-        let usual = if header.delimiter == b';' && rows().any(|row| row.as_slice().contains(',')) {
-            Decimal::Comma
-        } else {
-            Decimal::Point
-        };
-        let decimal = rows().find_map(shown).unwrap_or(usual);
+        let mut shown = Vec::new();
+        for row in rows() {
+            for cell in without(&row, time).into_iter().skip(usize::from(is_long)) {
+                // A remark such as "2,5 h outage" is not a value.
+                let is_value = |own: &Decimal| value(cell, *own).is_some_and(|(_, unit)| unit != Unit::Other);
+                shown.extend(Decimal::shown_by(cell).filter(|own| !shown.contains(own) && is_value(own)));
+            }
+        }
+        let decimal = if let [only] = shown[..] { Some(only) } else { None };
 
-        let mut table = Table { decimal, time, headings, columns: BTreeMap::new(), times: RowTimes::default() };
+        let mut table = Table {
+            delimiter: header.delimiter,
+            decimal,
+            long_quote: None,
+            time,
+            headings,
+            columns: BTreeMap::new(),
+            times: RowTimes::default(),
+        };
         for row in rows() {
             let line = csv::line_of(&row, text.as_bytes());
+            if row.as_slice().contains('\n') {
+                table.long_quote.get_or_insert(line);
+            }
             on_row(line, table.add(&row, line));
         }
         table
+    }
+
+    /// The number in `cell`. Only one such as `1,200` needs the rest of the file to be read.
+    fn value(&self, cell: &str) -> Option<(f64, Unit)> {
+        let usual = if self.delimiter == b';' && cell.contains(',') { Decimal::Comma } else { Decimal::Point };
+        value(cell, Decimal::shown_by(cell).or(self.decimal).unwrap_or(usual))
     }
 
     /// Adds a row and returns whether it is valid: it needs a time, and either a number or only empty cells.
@@ -108,13 +130,14 @@ impl Table {
             (None, [heading, cell]) => vec![((*heading).to_owned(), *cell)],
             _ => return false,
         };
-        let Some(row) = self.times.add(time) else { return false };
+        let Some(row) = self.times.add(unquoted(time)) else { return false };
 
-        let has_number = named.iter().any(|(_, cell)| value(cell, self.decimal).is_some());
+        let values = Vec::from_iter(named.iter().map(|(_, cell)| self.value(cell)));
+        let has_number = values.iter().any(Option::is_some);
         let mut has_text = false;
-        for (index, (heading, cell)) in named.into_iter().enumerate() {
+        for (index, ((heading, cell), value)) in named.into_iter().zip(values).enumerate() {
             let column = self.columns.entry((heading, index)).or_default();
-            if let Some((value, unit)) = value(cell, self.decimal) {
+            if let Some((value, unit)) = value {
                 column.values.push((row, value));
                 column.unit = if unit == Unit::Plain { column.unit } else { unit };
             } else if !cell.is_empty() && !is_in("null undefined NaN -", cell) {
@@ -128,6 +151,13 @@ impl Table {
 
     /// Moves the columns into the file's store.
     pub(super) fn finish(self, file: &mut File, warnings: &mut BTreeSet<String>) {
+        if let Some(line) = self.long_quote {
+            let name = &file.name;
+            warnings.insert(format!(
+                "a quote in line {line} of {name} is not closed in that line, so any rows up to the next quote were \
+                 left out"
+            ));
+        }
         let times = self.times.finish(&file.name, warnings);
         let is_served = |heading: &str| parse_heading(heading).1.outcome().is_some_and(|outcome| !outcome.is_failure);
         let has_successes = self.columns.keys().any(|(heading, _)| is_served(heading));
@@ -216,7 +246,12 @@ fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
 
 /// The cells of `row`, apart from that in the column `time`.
 fn without(row: &StringRecord, time: usize) -> Vec<&str> {
-    row.iter().enumerate().filter(|(index, _)| *index != time).map(|(_, cell)| cell).collect()
+    row.iter().enumerate().filter(|(index, _)| *index != time).map(|(_, cell)| unquoted(cell)).collect()
+}
+
+/// A cell without the quotes that it keeps if a space precedes them.
+fn unquoted(cell: &str) -> &str {
+    cell.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell)
 }
 
 /// Reads a value that may be formatted, such as `1.2K req/s` or `35 ms`, in requests per second or in seconds.

@@ -41,7 +41,12 @@ impl Settings for BrownOut {
 
     fn properties(&self) -> Properties {
         let impacts = [Impact::Slowdown(self.slow), Impact::Failures(Kind::Error, self.errors.fraction())];
-        Properties { fails_responses: true, extends_to_new_pods: true, ..Properties::causing(&impacts) }
+        Properties {
+            fails_responses: true,
+            extends_to_new_pods: true,
+            always_hits_new_pods: true,
+            ..Properties::causing(&impacts)
+        }
     }
 }
 

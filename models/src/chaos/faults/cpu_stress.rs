@@ -59,6 +59,7 @@ impl Settings for CpuStress {
             slowdown: Some(Slowdown::Unstated),
             affects_containers: true,
             extends_to_new_pods: true,
+            stresses_node: true,
             ..Properties::causing(&[Impact::Slowdown(factor)])
         }
     }

@@ -43,6 +43,7 @@ impl Settings for Crash {
         Properties {
             affects_containers: true,
             default_restart: Some(SimDuration::from_secs(1)),
+            fails_metric_queries: true,
             ..Properties::causing(&[Impact::Outage])
         }
     }

@@ -27,7 +27,12 @@ impl Settings for DeletePods {
     }
 
     fn properties(&self) -> Properties {
-        Properties { deletes_pods: true, is_response: true, ..Properties::causing(&[Impact::Outage]) }
+        Properties {
+            deletes_pods: true,
+            is_response: true,
+            fails_metric_queries: true,
+            ..Properties::causing(&[Impact::Outage])
+        }
     }
 }
 

@@ -39,6 +39,7 @@ impl Settings for Errors {
             fails_responses: true,
             keeps_connections_open: true,
             extends_to_new_pods: true,
+            fails_metric_queries: true,
             ..Properties::causing(&[Impact::Failures(Kind::Error, self.0.fraction())])
         }
     }

@@ -67,6 +67,7 @@ impl Settings for Latency {
         Properties {
             slowdown: Some(Slowdown::Unstated),
             reaches: ReplicationReach::Data,
+            fails_metric_queries: true,
             ..Properties::causing(&[Impact::Delay(mean.unwrap_or(f64::INFINITY))])
         }
     }

@@ -35,7 +35,12 @@ impl Settings for MemoryStress {
     }
 
     fn properties(&self) -> Properties {
-        Properties { affects_containers: true, extends_to_new_pods: true, ..Properties::causing(&[Impact::Outage]) }
+        Properties {
+            affects_containers: true,
+            extends_to_new_pods: true,
+            stresses_node: true,
+            ..Properties::causing(&[Impact::Outage])
+        }
     }
 }
 

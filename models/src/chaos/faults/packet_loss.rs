@@ -50,6 +50,7 @@ impl Settings for Loss {
     fn properties(&self) -> Properties {
         Properties {
             reaches: ReplicationReach::Data,
+            fails_metric_queries: true,
             ..Properties::causing(&[Impact::PacketLoss(self.share.fraction())])
         }
     }

@@ -39,6 +39,7 @@ impl Settings for Partition {
             reaches: ReplicationReach::Everything,
             keeps_connections_open: true,
             is_silent: true,
+            fails_metric_queries: true,
             ..Properties::causing(&[Impact::Partition, Impact::Outage])
         }
     }

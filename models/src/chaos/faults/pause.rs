@@ -38,7 +38,11 @@ impl Settings for Pause {
     }
 
     fn properties(&self) -> Properties {
-        Properties { keeps_connections_open: true, ..Properties::causing(&[Impact::Outage]) }
+        Properties {
+            keeps_connections_open: true,
+            fails_metric_queries: true,
+            ..Properties::causing(&[Impact::Outage])
+        }
     }
 }
 

@@ -79,6 +79,10 @@ fn grafana_exports_give_a_rate_over_time() {
         "Time\tshop\n1767607230000\t1.20K req/s\n1767607215000\t21.5 req/s\n1767607200000\t20 req/s",
         "sep=,\nTime,\"{job=\"\"shop\"\", a=\"\"b\"\"}\"\n1767607200,20\n1767607215,21.5\n1767607230,\"1,200\"",
         "Traffic of the shop\nExported by,Grafana\n\nTime,requests\n1767607200,20\n1767607215,21.5\n1767607230,1200",
+        "\"Time\", \"shop\"\n\"1767607200\", \"20\"\n\"1767607215\", \"21.5\"\n\"1767607230\", \"1200\"",
+        "Series;Time;Value\nshop, eu;1767607200;20.000\nshop, eu;1767607215;21.500\nshop, eu;1767607230;1200",
+        "Time,shop,Remarks\n1767607200,20,\"2,5 h outage\"\n1767607215,21.500,\n1767607230,1200,",
+        "Time;shop\n1767607200;20.5\n1767607215;21,5\n1767607230;1200",
         "Time;requests\n1767607200;20\n1767607215;21,5\n1767607230;1.200",
         "Time,requests,\n1767607200,20,\n1767607215,21.5,\n1767607230,1200,",
         "Time,requests\n1767607200,20,\n1767607215,21.5,,\n1767607230,1200,",
@@ -103,6 +107,13 @@ fn text_among_the_numbers_of_an_export_is_reported() {
     let notes = text(&[("grafana.csv", export)]).notes(&resolve);
     let about_text = Vec::from_iter(notes.iter().filter(|note| note.contains("text instead of a number")));
     assert!(matches!(about_text[..], [note] if note.contains("shop in") && note.contains("line 3")), "{notes:?}");
+}
+
+#[test]
+fn a_quote_that_swallows_rows_of_an_export_is_reported() {
+    let export = "Time,shop,Remarks\n1767607200,20,\n1767607215,20,\"sale\n1767607230,90,\n1767607245,90,";
+    let notes = text(&[("grafana.csv", export)]).notes(&resolve);
+    assert!(notes.iter().any(|note| note.contains("quote in line 3")), "{notes:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use models::chaos::Impact;
 use models::component::{Component, ComponentId, Queue, Stream};
 use models::requests::attribution::{Held, Kind, Mechanism, Part};
 use models::requests::plan::SiteId;
@@ -118,7 +119,7 @@ impl Analysis<'_> {
             let spec = &specs[usize::from(record.fault.0)];
             let sides = [spec.target, spec.from];
             let targets_broker = sides.iter().any(|side| side.component.as_deref() == Some(at));
-            let may_separate = spec.kind == "Partition"
+            let may_separate = spec.what.properties().impacts.contains(&Impact::Partition)
                 && sides.iter().all(|side| side.service.as_deref().is_none_or(|name| name == service));
             (targets_broker || has_stopped && may_separate)
                 && record.begun.as_secs_f64() <= until
