@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::bail;
 use serde_json::json;
+use sim_core::results::Verdict;
 
 use super::review::{print, with_data_files};
 use super::run::ci;
@@ -68,10 +69,10 @@ pub(crate) fn audit(args: &AuditArgs, console: &Console) -> anyhow::Result<Exit>
     if interrupt::is_requested() {
         return Ok(Exit::Interrupted);
     }
-    Ok(match args.gate.exit(verdict, Exit::CheckFailed, console) {
-        Exit::Pass if is_stopped => Exit::Failure,
-        exit => exit,
-    })
+    if is_stopped && verdict != Verdict::Fail {
+        return Ok(Exit::Failure);
+    }
+    Ok(args.gate.exit(verdict, Exit::CheckFailed, console))
 }
 
 /// Prints the audit, and writes the results folder and the patch.

@@ -66,10 +66,11 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
     if interrupt::is_requested() {
         return Ok(Exit::Interrupted);
     }
-    Ok(match args.gate.exit(output::verdict(&review), Exit::Regression, console) {
-        Exit::Pass if review.stopped_early => Exit::Failure,
-        exit => exit,
-    })
+    let verdict = output::verdict(&review);
+    if review.stopped_early {
+        return Ok(if args.gate.fail_on().rejects(verdict.into()) { Exit::Regression } else { Exit::Failure });
+    }
+    Ok(args.gate.exit(verdict, Exit::Regression, console))
 }
 
 /// Returns the file names of the old and new scenarios that reproduce the finding at `index`.

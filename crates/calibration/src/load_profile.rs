@@ -23,6 +23,8 @@ const EMPTY: f64 = 0.5;
 const SIGNIFICANT: f64 = 36.0;
 /// An interval with no requests is kept only if more than this fraction of it lies outside the gaps in the recording.
 const RECORDED_SHARE_MIN: f64 = 1e-3;
+/// An interval that overlaps a smaller fraction of a bin than this does so only by rounding.
+const COVERED_SHARE_MIN: f64 = 1e-6;
 /// A step of the load profile counts as a spike if its rate exceeds this multiple of the highest sustained rate.
 const SPIKE_FACTOR: f64 = 1.01;
 /// The minimum number of time bins needed to estimate how bursty the arrivals are.
@@ -86,9 +88,10 @@ fn counted(arrivals: &[Interval], period: &Range<f64>, bins_max: f64) -> Option<
         let first = index(from);
         let last = index(from + length);
         for (at, bin) in bins.iter_mut().enumerate().take(last + 1).skip(first) {
-            is_covered[at] = true;
             let start = if at == first { from } else { at as f64 };
             let end = if at == last { from + length } else { at as f64 + 1.0 };
+            // An interval that ends where a bin starts does not cover it.
+            is_covered[at] |= at == first || end - start > COVERED_SHARE_MIN;
             bin.count += interval.count * if length > 0.0 { (end - start) / length } else { 1.0 };
         }
     }
@@ -229,6 +232,12 @@ fn dispersion(bins: &[Step], steps: &[Step]) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_sample_is_not_a_minute_without_requests() {
+        let minutes = [0.0, 60.0, 180.0, 240.0].map(|start| Interval { start, length: 60.0, count: 6_000.0 });
+        assert_eq!(LoadProfile::fit(&minutes, &(0.0..300.0), &[]).unwrap().steps, [(0.0, 100.0)]);
+    }
 
     fn fit(length: f64, counts: impl Iterator<Item = f64>) -> LoadProfile {
         let interval = |(index, count)| Interval { start: 5_000.0 + index as f64 * length, length, count };

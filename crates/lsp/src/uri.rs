@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn a_path_gives_its_uri() {
         assert_eq!(of_path("/a b/c.ron", false), "file:///a%20b/c.ron");
-        assert_eq!(of_path(r"\\?\C:\a\c.ron", true), "file:///C:/a/c.ron");
-        assert_eq!(of_path(r"\\?\UNC\server\share\c.ron", true), "file://server/share/c.ron");
+        assert_eq!(of_path(r"C:\a\c.ron", true), "file:///C:/a/c.ron");
+        assert_eq!(of_path(r"\\server\share\c.ron", true), "file://server/share/c.ron");
     }
 }

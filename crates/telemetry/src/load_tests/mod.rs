@@ -79,7 +79,11 @@ impl LoadTest {
     pub fn read(input: &mut dyn Read) -> Result<Vec<LoadTest>, String> {
         let mut input = text::open(input)?;
         let start = text::head(&mut input)?;
-        let format = Format::of(&start).ok_or(EXPECTED)?;
+        let Some(format) = Format::of(&start) else {
+            return Err(
+                gameday_files::text::decode(start).map_or_else(|error| error.to_string(), |_| EXPECTED.to_owned())
+            );
+        };
 
         let mut input = BufReader::new(start.as_slice().chain(input));
         let mut malformed = Malformed::default();

@@ -16,8 +16,15 @@ const TOOLS: [(Tool, &[&str]); 3] = [
     (Tool::Locust, &["Name", "Requests/s"]),
 ];
 /// The columns that show the decimal separator of a file.
-const NUMERIC: [&str; 6] =
-    ["timestamp", "elapsed", "metric_value", "Requests/s", "Average Response Time", "Total Average Response Time"];
+const NUMERIC: [&str; 7] = [
+    "timestamp",
+    "elapsed",
+    "metric_value",
+    "Requests/s",
+    "Failures/s",
+    "Average Response Time",
+    "Total Average Response Time",
+];
 /// A smaller number is not a Unix time. It may be a spreadsheet's count of days.
 const UNIX_TIME_MIN: f64 = 1e8;
 
@@ -74,14 +81,17 @@ fn decimal_of(text: &str, header: &Header) -> Option<Decimal> {
     let columns = Vec::from_iter(header.names.iter().map(is_numeric));
 
     let mut shown = Vec::new();
+    let mut has_comma = false;
     for record in header.rows(text.as_bytes()).records().flatten() {
-        let cells = record.iter().zip(&columns).filter(|(_, is_numeric)| **is_numeric);
-        shown.extend(cells.filter_map(|(cell, _)| Decimal::shown_by(cell.trim())));
+        for (cell, _) in record.iter().zip(&columns).filter(|(_, is_numeric)| **is_numeric) {
+            shown.extend(Decimal::shown_by(cell));
+            has_comma |= cell.contains(',');
+        }
     }
     shown.dedup();
 
     match shown[..] {
-        [] if header.delimiter == b',' => Some(Decimal::Point),
+        [] if header.delimiter == b',' && !has_comma => Some(Decimal::Point),
         [] => Some(Decimal::Unknown),
         [decimal] => Some(decimal),
         _ => None,

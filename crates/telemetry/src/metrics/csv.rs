@@ -125,7 +125,9 @@ impl Table {
         while cells.len() > columns && cells.pop_if(|cell| cell.is_empty()).is_some() {}
         let named = match (&self.headings, &cells[..]) {
             (Some(headings), cells) if cells.len() <= headings.len() => {
-                Vec::from_iter(headings.iter().cloned().zip(cells.iter().copied()))
+                // A column without a heading, such as the index of a data frame, is not a series.
+                let all = headings.iter().cloned().zip(cells.iter().copied());
+                Vec::from_iter(all.filter(|(heading, _)| !heading.is_empty() || headings.len() == 1))
             }
             (None, [heading, cell]) => vec![((*heading).to_owned(), *cell)],
             _ => return false,

@@ -24,6 +24,11 @@ fn a_table_that_a_spreadsheet_has_saved_gives_the_same_test() {
         assert_eq!(read(&saved), plain, "{saved}");
     }
 
+    assert!(error(&format!("{locust}Aggregated,1200,3,\"20,125\"\n")).contains("decimal or a thousands separator"));
+    let with_failures =
+        "Name,Request Count,Failure Count,Requests/s,Failures/s\nAggregated,1.200,3,\"12,500\",\"0,1\"\n";
+    assert_eq!(read(with_failures), plain);
+
     let k6 =
         "metric_name;timestamp;metric_value\nhttp_req_duration;1767607200;12.5\nhttp_req_duration;1767607201;1.250\n";
     assert_eq!(read(&k6.replace('.', ",")), read(k6));
