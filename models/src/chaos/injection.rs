@@ -239,10 +239,15 @@ impl World {
 
     /// Runs the next stage of an injection, unless it has ended.
     pub(crate) fn advance(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) {
-        let Some(injection) = self.chaos.active.iter().find(|injection| injection.id == id).cloned() else { return };
+        let found = self.chaos.active.iter().find(|injection| injection.id == id);
+        let Some(mut injection) = found.cloned() else { return };
         let mut disruption = self.chaos.take_disruption(injection.fault);
-        disruption.advance(self, cx, &injection);
+        disruption.advance(self, cx, &mut injection);
         self.chaos.faults[injection.fault].disruption = disruption;
+
+        if let Some(active) = self.chaos.active.iter_mut().find(|active| active.id == id) {
+            active.effects = injection.effects;
+        }
     }
 
     /// Ends an injection. Most operator actions and the `GreedyAgents` fault can only be undone through the control
@@ -258,11 +263,11 @@ impl World {
     /// Reverts an injection. Returns false if it has already ended.
     pub(crate) fn revert(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) -> bool {
         let Some(index) = self.chaos.active.iter().position(|injection| injection.id == id) else { return false };
-        let injection = self.chaos.active.remove(index);
+        let mut injection = self.chaos.active.remove(index);
         let mut disruption = self.chaos.take_disruption(injection.fault);
         disruption.revert(self, cx, &injection);
         self.chaos.faults[injection.fault].disruption = disruption;
-        self.revert_effects(cx, &injection);
+        self.withdraw_effects(cx, &mut injection);
         self.chaos.clear_links(id);
         self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
@@ -281,8 +286,7 @@ impl World {
     pub(super) fn reapply(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) {
         let Some(index) = self.chaos.active.iter().position(|injection| injection.id == id) else { return };
         let mut injection = self.chaos.active[index].clone();
-        self.revert_effects(cx, &injection);
-        injection.effects.clear();
+        self.withdraw_effects(cx, &mut injection);
         let rules = self.chaos.take_rules(id);
         self.clear_member_faults(cx, id);
 
@@ -397,8 +401,9 @@ impl World {
     }
 
     /// Removes an injection's effects from its pods.
-    fn revert_effects(&mut self, cx: &mut Cx<'_, World>, injection: &Injection) {
-        if injection.effects.is_empty() {
+    /// Removes all effects of the injection from its victim pods, and from those that start later.
+    pub(super) fn withdraw_effects(&mut self, cx: &mut Cx<'_, World>, injection: &mut Injection) {
+        if std::mem::take(&mut injection.effects).is_empty() {
             return;
         }
         for &pod in &injection.pods {

@@ -135,8 +135,9 @@ pub trait Disrupt: DynClone {
     /// Applies the fault. `injection` holds the selected victims, and `cx` gives the time and schedules events.
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection);
 
-    /// Runs the next stage of an injection, as scheduled by [`Injection::advance_after`].
-    fn advance(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}
+    /// Runs the next stage of an injection, as scheduled by [`Injection::advance_after`]. It can apply and withdraw
+    /// effects, but cannot change the victims.
+    fn advance(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &mut Injection) {}
 
     /// Undoes the injection when it ends. It is not called for an [instantaneous](Settings::at_once) fault.
     fn revert(&mut self, _world: &mut World, _cx: &mut Cx<'_, World>, _injection: &Injection) {}

@@ -154,7 +154,13 @@ fn cause_of_error(effects: &[(InjectionId, Effect)], own_rate: f64, unit: f64) -
         match effect {
             Effect::Script(script, given) if *given > 0 && script.fails(given - 1) => return Some(*injection),
             Effect::Errors(rate) => passes *= 1.0 - rate,
-            _ => {}
+            Effect::Script(..)
+            | Effect::Slow(_)
+            | Effect::Cpu(_)
+            | Effect::Memory(_)
+            | Effect::Disk(_)
+            | Effect::Paused
+            | Effect::Clock(..) => {}
         }
     }
     let drawn = unit * (1.0 - passes);

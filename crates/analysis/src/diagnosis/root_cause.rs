@@ -45,7 +45,7 @@ mod failed_or_slow_calls;
 mod hosts;
 mod hot_spots;
 mod imbalance;
-mod kinds;
+pub(super) mod kinds;
 mod load;
 mod load_sources;
 mod mechanisms;

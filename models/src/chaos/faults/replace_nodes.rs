@@ -80,7 +80,7 @@ impl Disrupt for Replacements {
         self.advance(world, cx, injection);
     }
 
-    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &Injection) {
+    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let ReplaceNodes { surge, timeout } = self.settings;
         let Some(Progress { waiting, current }) = self.all.get_mut(&injection.id()) else { return };
         current.retain_mut(|(node, stage)| step(world, cx, *node, stage, timeout));

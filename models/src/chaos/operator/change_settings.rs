@@ -152,7 +152,7 @@ impl Disrupt for Push {
         self.advance(world, cx, injection);
     }
 
-    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &Injection) {
+    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let share = self.stages.get(self.stage).copied();
         self.stage += 1;
         self.changes

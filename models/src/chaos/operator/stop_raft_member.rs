@@ -47,7 +47,7 @@ impl Disrupt for Stop {
         self.advance(world, cx, injection);
     }
 
-    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &Injection) {
+    fn advance(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         match world.are_handing_over(&injection.members) {
             true => injection.advance_after(cx, POLL_INTERVAL),
             false => {

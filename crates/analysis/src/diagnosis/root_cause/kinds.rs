@@ -5,7 +5,7 @@ use models::self_healing;
 use sim_core::cause_kind::CauseKind;
 
 /// The kind of link for what first delayed or failed a request.
-pub(super) const fn of_degradation(kind: Kind) -> CauseKind {
+pub(in crate::diagnosis) const fn of_degradation(kind: Kind) -> CauseKind {
     match kind {
         Kind::FullQueue | Kind::Queue | Kind::Shed | Kind::Contention => CauseKind::Overload,
         Kind::NoConnection => CauseKind::ConnectionLimit,

@@ -15,6 +15,7 @@ use sim_core::results::DegradedPeriod;
 
 use super::harm_mechanism::OVERLOAD;
 use super::measurement_index::Context;
+use crate::diagnosis::root_cause::kinds::of_degradation;
 use crate::diagnosis::root_cause::{PREEMPTION, grown_connection_holders, lease_store};
 use crate::incidents::requests::{BAD, PAUSE};
 use crate::metrics::Replication;
@@ -227,14 +228,13 @@ impl<'a> Scope<'a> {
         let chain = &self.incident.why.chain;
         for (index, cause) in chain.iter().enumerate() {
             let place = if index + 1 == chain.len() { Involvement::Root } else { Involvement::Chain };
-            let kind = Kind::ALL.into_iter().find(|kind| kind.label() == cause.kind.label());
-            let kind = kind.or(match cause.kind {
+            let kind = match cause.kind {
                 CauseKind::Overload | CauseKind::ColdStart => Some(Kind::Queue),
                 // Treat stale addresses as missing replicas, because addresses go stale when pods are replaced.
                 CauseKind::StaleAddresses => Some(Kind::NoBackend),
                 CauseKind::NoPrimary => Some(Kind::NoBackend),
-                _ => None,
-            });
+                other => Kind::ALL.into_iter().find(|kind| of_degradation(*kind) == other),
+            };
             for part in self.mark_named(&cause.at, place) {
                 self.symptoms.extend(kind.map(|kind| (part, kind)));
                 // Add the store that holds the leader lease: no request uses it, but the primary depends on it.
