@@ -80,6 +80,9 @@ impl Rows {
             if !more {
                 return Ok(false);
             }
+            if self.has_rows_in_a_cell() {
+                return Err(self.row_error("a quote is not closed, so it hides the rows that follow".to_owned()));
+            }
             if is_blank(&self.row) {
                 continue;
             }
@@ -93,6 +96,14 @@ impl Rows {
             }
             return Ok(true);
         }
+    }
+
+    /// Whether a quoted cell of the current row holds further rows. A remark may have several lines, but not columns.
+    fn has_rows_in_a_cell(&self) -> bool {
+        let delimiter = char::from(self.header.delimiter);
+        // The tabs at the end of a cell have been trimmed, so its last row can be short.
+        let columns = if delimiter == '\t' { 2 } else { self.header.names.len() };
+        self.row.iter().flat_map(|cell| cell.lines().skip(1)).any(|line| line.split(delimiter).count() >= columns)
     }
 
     /// Returns `text` for an error message, or an ellipsis if the file must not be quoted.
@@ -182,4 +193,30 @@ impl Rows {
 pub(super) fn is_same(a: &str, b: &str) -> bool {
     let plain = |name: &str| name.to_lowercase().replace([' ', '-'], "_");
     plain(a) == plain(b)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// The number of rows in `text`. `None` if it is refused.
+    fn count(text: &'static str) -> Option<usize> {
+        let files = Vec::leak(vec![("load.csv", text)]);
+        let folder = DataFiles::in_folder(Path::new("missing")).or_built_in(files);
+        let mut rows = Rows::open(folder, "load.csv", &|name| name == "t_s").unwrap_or_else(|_| panic!("no header"));
+        let mut count = 0;
+        while rows.advance().ok()? {
+            count += 1;
+        }
+        Some(count)
+    }
+
+    #[test]
+    fn a_quote_that_hides_rows_is_refused_but_a_remark_may_have_several_lines() {
+        assert_eq!(count("t_s,requests,note\n0,100,\"sale\n10,9000,\n"), None);
+        assert_eq!(count("t_s\trequests\tnote\n0\t100\t\"sale\n10\t9000\t\n"), None);
+        assert_eq!(count("t_s,requests,note\n0,100,\"sale\nearly, as planned\"\n10,9000,\n"), Some(2));
+    }
 }

@@ -45,8 +45,6 @@ pub(super) struct Table {
     delimiter: u8,
     /// The decimal separator of the values that show one, if they all agree.
     decimal: Option<Decimal>,
-    /// The line of the first quoted cell that has several lines.
-    long_quote: Option<u64>,
     /// The index of the `Time` column.
     time: usize,
     /// The column headings other than `Time`. `None` for Grafana's older layout, `Series;Time;Value`.
@@ -77,37 +75,29 @@ enum Unit {
 impl Table {
     /// Reads the export `text`, which has this `header`. Calls `on_row` with each line and whether it is valid.
     pub(super) fn read(text: &str, header: &Header, on_row: &mut dyn FnMut(u64, bool)) -> Table {
-        let rows = || header.rows(text.as_bytes()).into_records().flatten().filter(|row| !csv::is_blank(row));
         let time = time_column(&header.names).expect("an export has a time");
         let is_long = header.names.iter().map(str::to_lowercase).eq(["series", "time", "value"]);
         let headings = (!is_long).then(|| without(&header.names, time).into_iter().map(str::to_owned).collect());
 
         let mut shown = Vec::new();
-        for row in rows() {
-            for cell in without(&row, time).into_iter().skip(usize::from(is_long)) {
+        for_each_row(text, header, &mut |_, row| {
+            for cell in without(row, time).into_iter().skip(usize::from(is_long)) {
                 // A remark such as "2,5 h outage" is not a value.
                 let is_value = |own: &Decimal| value(cell, *own).is_some_and(|(_, unit)| unit != Unit::Other);
                 shown.extend(Decimal::shown_by(cell).filter(|own| !shown.contains(own) && is_value(own)));
             }
-        }
+        });
         let decimal = if let [only] = shown[..] { Some(only) } else { None };
 
         let mut table = Table {
             delimiter: header.delimiter,
             decimal,
-            long_quote: None,
             time,
             headings,
             columns: BTreeMap::new(),
             times: RowTimes::default(),
         };
-        for row in rows() {
-            let line = csv::line_of(&row, text.as_bytes());
-            if row.as_slice().contains('\n') {
-                table.long_quote.get_or_insert(line);
-            }
-            on_row(line, table.add(&row, line));
-        }
+        for_each_row(text, header, &mut |line, row| on_row(line, table.add(row, line)));
         table
     }
 
@@ -153,13 +143,6 @@ impl Table {
 
     /// Moves the columns into the file's store.
     pub(super) fn finish(self, file: &mut File, warnings: &mut BTreeSet<String>) {
-        if let Some(line) = self.long_quote {
-            let name = &file.name;
-            warnings.insert(format!(
-                "a quote in line {line} of {name} is not closed in that line, so any rows up to the next quote were \
-                 left out"
-            ));
-        }
         let times = self.times.finish(&file.name, warnings);
         let is_served = |heading: &str| parse_heading(heading).1.outcome().is_some_and(|outcome| !outcome.is_failure);
         let has_successes = self.columns.keys().any(|(heading, _)| is_served(heading));
@@ -244,6 +227,30 @@ fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
         _ => return None,
     }
     Some(class)
+}
+
+/// Calls `visit` with each row below `header`, and with its line. A row is one line, so an unclosed quote ends there.
+fn for_each_row(text: &str, header: &Header, visit: &mut dyn FnMut(u64, &StringRecord)) {
+    let records = |text| csv::reader(str::as_bytes(text), header.delimiter).into_records().flatten();
+    let after = |text, lines: u64| str::splitn(text, lines as usize + 1, '\n').nth(lines as usize).unwrap_or_default();
+
+    let mut lines_before = header.line;
+    let mut rest = after(text, header.line);
+    let mut rows = records(rest);
+    while let Some(mut row) = rows.next() {
+        let line_in_rest = csv::line_of(&row, rest.as_bytes());
+        let line = lines_before + line_in_rest;
+        if row.as_slice().contains('\n') {
+            let first_line = after(rest, line_in_rest - 1).lines().next().unwrap_or_default();
+            row = records(first_line).next().unwrap_or_default();
+            lines_before = line;
+            rest = after(rest, line_in_rest);
+            rows = records(rest);
+        }
+        if !csv::is_blank(&row) {
+            visit(line, &row);
+        }
+    }
 }
 
 /// The cells of `row`, apart from that in the column `time`.

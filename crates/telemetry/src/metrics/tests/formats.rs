@@ -111,10 +111,10 @@ fn text_among_the_numbers_of_an_export_is_reported() {
 }
 
 #[test]
-fn a_quote_that_swallows_rows_of_an_export_is_reported() {
-    let export = "Time,shop,Remarks\n1767607200,20,\n1767607215,20,\"sale\n1767607230,90,\n1767607245,90,";
-    let notes = text(&[("grafana.csv", export)]).notes(&resolve);
-    assert!(notes.iter().any(|note| note.contains("quote in line 3")), "{notes:?}");
+fn an_unclosed_quote_in_an_export_loses_no_row() {
+    let export = "Time,shop,Remarks\n1767607200,20,\n\n1767607215,20,\"sale\n1767607230,90,\"peak\n1767607245,70,";
+    let row = only(&text(&[("grafana.csv", export)]));
+    assert_eq!(Vec::from_iter(row.arrivals.iter().map(|it| it.count / it.length)), [20.0, 90.0, 70.0]);
 }
 
 #[test]
